@@ -14,7 +14,12 @@ from datetime import UTC, datetime, timedelta
 from itertools import combinations
 from statistics import median
 
-from etcdmaint.health.room.size_trend import KEPT, LEAST, highest, pace_of
+from etcdmaint.health.room.size_trend import (
+    KEPT_SAMPLES,
+    MIN_SAMPLES,
+    growth_bytes_per_second,
+    highest_recent_size,
+)
 from tests.bench.page import table
 
 HOURS, QUOTA = 14 * 24, 2048.0
@@ -61,16 +66,16 @@ def least_squares(lows: Sequence[float]) -> float:
 def chosen(lows: Sequence[float]) -> float:
     """What the operator does."""
     sizes = [(START + timedelta(hours=hour), round(low * 2**20)) for hour, low in enumerate(lows)]
-    return pace_of(sizes) * 3600 / 2**20
+    return growth_bytes_per_second(sizes) * 3600 / 2**20
 
 
 WAYS: dict[str, Pace] = {
     "first and last of 48 h": lambda lows: (lows[-1] - lows[0]) / (len(lows) - 1),
     "least squares, 48 h": least_squares,
     "Theil-Sen, 48 h": theil_sen,
-    "Theil-Sen, 6 h": lambda lows: theil_sen(lows[-LEAST:]),
+    "Theil-Sen, 6 h": lambda lows: theil_sen(lows[-MIN_SAMPLES:]),
     "Theil-Sen, the greater of 6 h and 48 h": lambda lows: max(
-        theil_sen(lows), theil_sen(lows[-LEAST:])
+        theil_sen(lows), theil_sen(lows[-MIN_SAMPLES:])
     ),
     "chosen": chosen,
 }
@@ -87,9 +92,9 @@ def judge(pace: Pace, databases: int) -> list[str]:
             lows = [min(sizes[step : step + 6]) for step in range(0, len(sizes), 6)]
             highs = [round(max(sizes[step : step + 6])) for step in range(0, len(sizes), 6)]
             warned = before = False
-            for hour in range(LEAST, int(min(full, HOURS))):
-                speed = pace(lows[max(0, hour - KEPT) : hour])
-                high = highest(highs[:hour])
+            for hour in range(MIN_SAMPLES, int(min(full, HOURS))):
+                speed = pace(lows[max(0, hour - KEPT_SAMPLES) : hour])
+                high = highest_recent_size(highs[:hour])
                 left = (QUOTA - high) / speed if speed > 0 else math.inf
                 alert, really = left < 24, full - hour
                 hours += 1

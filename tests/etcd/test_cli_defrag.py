@@ -206,7 +206,7 @@ def test_exit_1_when_this_release_loses_data(
     cluster: EtcdCluster, etcdmaint: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """No such release is at hand, so this one is called one."""
-    hazard = versions.Hazard(versions.Action.REFUSE, "it eats data", fixed=((3, 7, 99),))
+    hazard = versions.Hazard(versions.HazardAction.REFUSE, "it eats data", fixed=((3, 7, 99),))
     monkeypatch.setattr(versions, "HAZARDS", (hazard,))
     version = cluster.members[0].status().version
     refused = etcdmaint("defrag", endpoints(cluster), "--all")

@@ -27,11 +27,14 @@ async def test_reads_see_a_compaction_by_one_refusal_and_metrics_keep_it_over_a_
         ((member_id, voter),) = voter_clients(client).items()
         assert compacted_revision_in([await client.metrics(member_id)]) == 0
         await witness.poll(voter, KEY, 10, 0.0)
-        assert (witness.seen.revision, rpcs(member, "Range", "OutOfRange")) == (0, 0)
+        assert (witness.evidence.revision, rpcs(member, "Range", "OutOfRange")) == (0, 0)
         await voter.compact(7, physical=True)
         for now in (1.0, 2.0, 9000.0):
             await witness.poll(voter, KEY, 10, now)
-        assert (witness.seen.advanced, witness.seen.kept) == (True, 10)
+        assert (witness.evidence.saw_compaction, witness.evidence.oldest_readable_revision) == (
+            True,
+            10,
+        )
         assert rpcs(member, "Range", "OutOfRange") == 1
     member.stop()
     member.start()

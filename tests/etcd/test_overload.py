@@ -14,7 +14,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.checks.symptoms import SLOW_SECONDS
-from etcdmaint.health.timed_reads import EVERY, time_reads
+from etcdmaint.health.timed_reads import READ_INTERVAL_SECONDS, time_reads
 from tests.controlplane.processes import wait_until
 from tests.sampling import soak
 
@@ -57,7 +57,7 @@ async def test_a_read_that_is_not_answered_counts_as_slow(etcd_cluster_factory):
     seeds = [Endpoint.parse(etcd.client_urls[0])]
     async with await ClusterClient.connect(Target(seeds=tuple(seeds)), timeout=30) as cluster:
         etcd.members[0].pause()
-        (timed,) = (await time_reads(cluster, 1.0, every=EVERY)).values()
+        (timed,) = (await time_reads(cluster, 1.0, every=READ_INTERVAL_SECONDS)).values()
         etcd.members[0].resume()
     assert len(timed.seconds) == 2
     assert min(timed.seconds) > SLOW_SECONDS

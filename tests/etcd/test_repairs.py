@@ -310,7 +310,7 @@ def test_a_release_that_can_lose_data_is_rescued_with_consent(start, monkeypatch
     """No such release is at hand, so this one is called one."""
     scene = start(quota=2)
     with monkeypatch.context() as patch:
-        hazard = versions.Hazard(versions.Action.REFUSE, "it eats data", fixed=((3, 7, 99),))
+        hazard = versions.Hazard(versions.HazardAction.REFUSE, "it eats data", fixed=((3, 7, 99),))
         patch.setattr(versions, "HAZARDS", (hazard,))
         scene.fill(history)
         scene.run(

@@ -58,7 +58,7 @@ async def test_a_few_large_values_do_not_stand_for_many_small_ones(etcd_cluster_
     async with await connect(cluster) as client:
         values = await ValueSizeSampler(SystemClock()).read(client, Keyspace())
     (member,) = cluster.members
-    assert values.bytes == pytest.approx(committed_size(member), rel=0.2)
+    assert values.total_bytes == pytest.approx(committed_size(member), rel=0.2)
 
 
 @pytest.mark.parametrize("version", ["3.4", "3.7"])
@@ -121,7 +121,9 @@ async def compact_a_batch(cluster, keys):
         member.gateway.compact(member.status().revision)
         grown = committed_size(member) - before
     usage = room.QuotaUsage(0, 2 << 30, 1 << 30)
-    bound = room.file_room(usage) - work.room(usage, 0, len(batch), work.new_bytes(0, len(batch)))
+    bound = room.allowed_file_growth(usage) - work.room(
+        usage, 0, len(batch), work.new_bytes(0, len(batch))
+    )
     return grown, bound
 
 

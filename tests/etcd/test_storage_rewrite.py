@@ -205,7 +205,7 @@ def test_a_file_without_space_for_what_a_compaction_copies_is_not_written_to(
     plant(cluster, [(key(0), encode(value(0, 1 << 20)))])
 
     async def measured(*_):
-        return rewrite.QuotaUsage(in_use=QUOTA // 4, quota=QUOTA, spare=5 << 19)
+        return rewrite.QuotaUsage(in_use=QUOTA // 4, quota=QUOTA, bytes_below_quota=5 << 19)
 
     monkeypatch.setattr(rewrite.ValueSizeSampler, "usage", measured)
     assert "`etcdmaint defrag --all`" in rewritten(etcdmaint, cluster, "bare").err

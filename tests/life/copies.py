@@ -94,14 +94,16 @@ class _Etcd:
     def __init__(self, scene):
         self.scene, self.loop = scene, asyncio.get_running_loop()
         classes, self._copied, together = STORES[scene.store]
-        self.values = ValueSizes.of((size, scene.live * QUOTA * n / size) for size, n in classes)
+        self.values = ValueSizes.from_size_counts(
+            (size, scene.live * QUOTA * n / size) for size, n in classes
+        )
         self.puts = self.values.count
         self.revision = 1 + self.puts // together
         # The benchmark has no regular compactor.
         self.compacted = 1 if scene.store == "benchmark" else self.revision
         # For each stretch of history: its last revision, and for one revision its bytes and its copies.
         self._stretches = [(self.revision, 0, 0)]
-        self.in_use = self.file = self.values.bytes
+        self.in_use = self.file = self.values.total_bytes
         self.put_bytes = self._held = self.compactions = self._seconds = 0
         if old := int(scene.history * QUOTA / max(_HEARTBEAT, 0.4 * self._copied)):
             self.write(old, scene.history * QUOTA / old, self._copied)
@@ -140,7 +142,7 @@ class _Etcd:
                 first, freed, copied = first + number, freed + number * size, copied + number * each
                 in_flight = max(in_flight, min(number, _BATCH) * each)
         await asyncio.sleep(seconds)
-        copied = min(copied if self.is_read else in_flight, self.values.bytes)
+        copied = min(copied if self.is_read else in_flight, self.values.total_bytes)
         self._take(copied)
         self._held += int(copied) + int(freed)
         self.release()
@@ -218,7 +220,7 @@ async def _protect(etcd):
         values=values,
         live_bytes=values,
         is_sampled=True,
-        history_in=lambda in_use: in_use - etcd.values.bytes,
+        history_in=lambda in_use: in_use - etcd.values.total_bytes,
     )
     target = Target(seeds=(), measure_disk=etcd.measure_disk if etcd.scene.known else None)
     with mock.patch.multiple(

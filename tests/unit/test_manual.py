@@ -14,7 +14,7 @@ import yaml
 
 from etcdmaint.api import names
 from etcdmaint.cli.app import Commands
-from etcdmaint.health.versions import HAZARDS, Action
+from etcdmaint.health.versions import HAZARDS, HazardAction
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
@@ -167,7 +167,7 @@ def test_the_unsafe_releases_of_the_page_are_those_that_are_refused() -> None:
     page = (DOCS / "concepts" / "sweep.md").read_text()
     section = page.partition("### Unsafe releases")[2].partition("\n#")[0]
     expected = set()
-    for hazard in (each for each in HAZARDS if each.action is Action.REFUSE):
+    for hazard in (each for each in HAZARDS if each.action is HazardAction.REFUSE):
         for major, minor, patch in hazard.fixed:
             # A range names its first and last bad release; an open one names the first good release.
             closed = any(hazard.introduced)

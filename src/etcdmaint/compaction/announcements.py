@@ -4,8 +4,8 @@ The winner of an election writes a revision into that key, and then compacts to 
 to compact, and a mirror copies the key without the compaction. So an *announcement* stays pending until etcd
 shows the compaction. `Progress` adds the announcements. Only the operator's leading replica calls `confirm`.
 
-The `witness` observes how far etcd is compacted. Its `seen` is None before the first observation. Then
-`seen.revision` is known to be compacted, and `seen.kept` is a revision that could still be read.
+The `witness` observes how far etcd is compacted. Its `evidence` is None before the first observation. Then
+`evidence.revision` is known to be compacted, and `evidence.oldest_readable_revision` is a revision that could still be read.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ class AnnouncementTracker:
         revision of the store.
         """
         self.is_followed = True
-        if witness.seen is not None:
+        if witness.evidence is not None:
             self._apply_observation(witness)
             # Pass each compacted revision to the witness only once. It may learn of a restore before the next
             # round does, and must not get the revision from before the restore again.
@@ -164,19 +164,24 @@ class AnnouncementTracker:
         member = list(voters.values())[self._voter_index % len(voters)]
         if by_metrics is not None:
             witness.record(by_metrics, head, self._now)
-        elif witness.seen is None:
+        elif witness.evidence is None:
             await witness.poll(member, KEY, head, self._now)
         self._apply_observation(witness)
         # The only member with /metrics may lag, so a read has the last word.
         needs_read = by_metrics is None or is_overdue
-        observed = witness.seen
-        if needs_read and observed and wanted in self.pending and wanted.revision > observed.kept:
+        observed = witness.evidence
+        if (
+            needs_read
+            and observed
+            and wanted in self.pending
+            and wanted.revision > observed.oldest_readable_revision
+        ):
             await witness.is_compacted(member, KEY, wanted.revision - 1, self._now)
             self._apply_observation(witness)
 
     def _apply_observation(self, witness: CompactionObserver) -> None:
         """Settle the announcements that the observer has seen carried out."""
-        if (observed := witness.seen) is None:
+        if (observed := witness.evidence) is None:
             return
         done = [each for each in self.pending if each.revision <= observed.revision]
         if self._has_baseline:
@@ -193,7 +198,9 @@ class AnnouncementTracker:
             self.is_current = False
         self._settle(observed.revision)
         # Drop the announcements at or below the revision that was seen kept: reads cannot confirm those.
-        self.pending = [each for each in self.pending if each.revision > observed.kept]
+        self.pending = [
+            each for each in self.pending if each.revision > observed.oldest_readable_revision
+        ]
 
     def _settle(self, revision: int) -> None:
         """Record that history is compacted this far, and drop the announcements up to there."""

@@ -33,7 +33,7 @@ from etcdmaint.errors import EtcdError, MemberUnreachable, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter, voter_clients
 from etcdmaint.etcd.types import KeyValue, format_id
-from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
+from etcdmaint.health.consistency import RECOUNT_AFTER_SECONDS, MembersDiffer, require_same_data
 from etcdmaint.task_group import TaskGroup
 
 log = logging.getLogger(__name__)
@@ -224,7 +224,7 @@ class Compactor:
         """Raise MembersDiffer if the members have different data. Raises EtcdError."""
         now = self._clock.monotonic()
         # A thorough comparison counts keys, which delays writes. So it is not made in every short interval.
-        thorough = now - self._last_thorough_comparison > RECOUNT_AFTER
+        thorough = now - self._last_thorough_comparison > RECOUNT_AFTER_SECONDS
         # A member that is being defragmented does not answer, and must not delay the round for long.
         timeout = min(_COMPARISON_SECONDS, self.progress.interval / 2)
         await require_same_data(self.in_use.cluster, timeout=timeout, thorough=thorough)

@@ -18,7 +18,7 @@ from etcdmaint.errors import (
     UnsafeEtcdVersion,
 )
 from etcdmaint.etcd import offline_commands
-from etcdmaint.health.consistency import DIFFERENCES
+from etcdmaint.health.consistency import DIFFERENCE_REASONS
 
 
 class Blocker(IntEnum):
@@ -59,7 +59,7 @@ class AlarmLeft:
 LAST_SEEN: Final = "NOSPACE was armed at the run's last check"
 
 _BY_REASON: Final = {
-    **dict.fromkeys(DIFFERENCES, Blocker.DAMAGED),
+    **dict.fromkeys(DIFFERENCE_REASONS, Blocker.DAMAGED),
     "OutcomeUnknown": Blocker.IN_FLIGHT,
     "DefragmentationInFlight": Blocker.IN_FLIGHT,
     "ForeignDefragmentation": Blocker.OTHER_CLIENT,

@@ -36,7 +36,7 @@ from etcdmaint.errors import ClusterNotHealthy, EtcdError, LockLost, SpaceExceed
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Alarm, AlarmKind, Compare, PutOp
 from etcdmaint.health.consistency import MembersDiffer
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
 
@@ -46,7 +46,7 @@ _POLLS = 20
 
 def why_kept(
     alarms: Collection[Alarm],
-    observation: Observation,
+    observation: ClusterStatus,
     quotas: Mapping[int, int | None],
     *,
     quota_field: str,
@@ -72,7 +72,7 @@ class _Obstacle(NamedTuple):
 
 def _obstacles(
     alarms: Collection[Alarm],
-    observation: Observation,
+    observation: ClusterStatus,
     quotas: Mapping[int, int | None],
     quota_field: str,
     full_size: int,
@@ -243,7 +243,7 @@ async def _settle(lock: RunLock) -> bool:
     return False
 
 
-def _with_returning_members(lock: RunLock, observation: Observation) -> Observation:
+def _with_returning_members(lock: RunLock, observation: ClusterStatus) -> ClusterStatus:
     """In a rescue: count each down member that may soon be back as present, with its last status.
 
     If its file is still full, it would arm NOSPACE again.
@@ -259,7 +259,7 @@ def _with_returning_members(lock: RunLock, observation: Observation) -> Observat
     )
 
 
-def _report_left_out(lock: RunLock, observation: Observation) -> set[int]:
+def _report_left_out(lock: RunLock, observation: ClusterStatus) -> set[int]:
     """Add a note for each down member that was not defragmented. Return those that may still be running."""
     defragmented = {
         row.member_id for row in lock.record.state.with_outcome(MemberOutcome.DEFRAGMENTED)
@@ -313,7 +313,7 @@ def _report_obstacles(lock: RunLock, obstacles: Sequence[_Obstacle]) -> None:
 
 
 async def _disarm(
-    lock: RunLock, client: MemberClient, observation: Observation, armed: set[int]
+    lock: RunLock, client: MemberClient, observation: ClusterStatus, armed: set[int]
 ) -> bool:
     """Disarm NOSPACE for each member in `armed`, and report it. Return whether every call succeeded."""
     record = lock.record
@@ -339,7 +339,7 @@ async def _disarm(
 async def _stays_disarmed(
     lock: RunLock,
     client: MemberClient,
-    observation: Observation,
+    observation: ClusterStatus,
     armed: set[int],
     without_quota: Sequence[int],
     left_out: set[int],

@@ -14,7 +14,7 @@ from etcdmaint.etcd.host import HostCapacity
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.disk import disk_of
 from etcdmaint.health.room.fit import wal_size
 from etcdmaint.quantities import format_size
@@ -57,7 +57,7 @@ def why_copy_does_not_fit(
         return lacking and f"{lacking} ({volume.origin})"
     if disk is None:
         return None
-    copy = max(copy, disk.copy_of(sizes.db_size_in_use))
+    copy = max(copy, disk.space_for_copy(sizes.db_size_in_use))
     free = disk.free_after(growth, growth)
     if copy <= free:
         return None
@@ -69,7 +69,7 @@ def why_copy_does_not_fit(
     return why
 
 
-def unknown_disks(target: Target, observation: Observation) -> list[str]:
+def unknown_disks(target: Target, observation: ClusterStatus) -> list[str]:
     """Return the names of the responding voters whose disk is neither stated, recorded nor measured."""
-    responding = () if target.volume_size else observation.voices()
+    responding = () if target.volume_size else observation.voter_statuses()
     return sorted(name for name, status in responding if disk_of(target, status) is None)

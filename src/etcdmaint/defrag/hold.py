@@ -24,16 +24,16 @@ from etcdmaint.defrag.members import answering_sizes, sizes_for_fill
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import ClusterNotReady, EtcdError
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.next_fill import (
     ANY_OVERLOAD,
+    FillingWrites,
     NextFill,
     Overload,
-    Writer,
-    copy_of,
     describe_overload,
+    is_raft_log_size_known,
     overloads,
-    shows_log,
+    rescue_copy_bytes,
     smallest_quota,
 )
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
@@ -61,7 +61,7 @@ def is_half_done(
     return tickets.are_spent and count_full(sizes) < len(sizes)
 
 
-async def find_hold(lock: RunLock, observation: Observation) -> ClusterNotReady | None:
+async def find_hold(lock: RunLock, observation: ClusterStatus) -> ClusterNotReady | None:
     """Return the error that forbids this run to defragment or disarm a full etcd, or None. Raises EtcdError.
 
     A rescue is never stopped here. A policy's run can come before protection has decided on a hold, so it also
@@ -89,7 +89,7 @@ async def find_hold(lock: RunLock, observation: Observation) -> ClusterNotReady 
 
 
 async def _known_overload(
-    lock: RunLock, client: MemberClient, observation: Observation
+    lock: RunLock, client: MemberClient, observation: ClusterStatus
 ) -> Overload | None:
     """Return what a member is known to lack for another fill, or None. What is unknown stops no run."""
     target = lock.view.target
@@ -97,24 +97,24 @@ async def _known_overload(
     quota = smallest_quota(each.quota for each in sizes)
     # The run drops no history, but a later compaction may.
     in_use = min(quota, max(each.db_size_in_use for each in sizes))
-    whole = NextFill(quota, live=in_use, copy=copy_of(quota) - quota)
+    whole = NextFill(quota, live=in_use, copy=rescue_copy_bytes(quota) - quota)
 
-    def first(fill: NextFill, writer: Writer) -> Overload | None:
+    def first(fill: NextFill, writer: FillingWrites) -> Overload | None:
         found = overloads(target, observation, quota, fill, writer)
-        return next((each for each in found if not each.lacks_size), None)
+        return next((each for each in found if not each.size_is_unknown), None)
 
     # The latest changes are read only if entries of an unknown size would not fit.
-    if first(whole, Writer()) is None:
+    if first(whole, FillingWrites()) is None:
         return None
     if lock.deps.read_entry and (entry := await lock.deps.read_entry(client)):
-        return first(whole, Writer(entry))
-    if not shows_log(target, observation):
+        return first(whole, FillingWrites(entry))
+    if not is_raft_log_size_known(target, observation):
         return None
     # No history is left to drop, so what is in use is live.
-    return first(NextFill.after_rescue(quota, in_use), Writer())
+    return first(NextFill.after_rescue(quota, in_use), FillingWrites())
 
 
-async def end_hold(lock: RunLock, client: MemberClient, observation: Observation) -> None:
+async def end_hold(lock: RunLock, client: MemberClient, observation: ClusterStatus) -> None:
     """Replace the spent tickets, or they would restrict runs in the next outage. etcd must accept writes.
 
     An automatic rescue leaves that to its healer.

@@ -18,7 +18,7 @@ from etcdmaint.defrag.duration.turn_limit import Turn
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.types import MemberStatus, format_id
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 CUT_OFF = "cannot be reached from here, but it runs, and its full file arms NOSPACE again"
 CUT_OFF_REMEDY = "Make it reachable, run `etcdctl defrag` on its host, or stop it"
@@ -37,7 +37,7 @@ _NOT_RUNNING = frozenset(
 )
 
 
-def is_running(seen: Observation, member_id: int) -> bool | None:
+def is_running(seen: ClusterStatus, member_id: int) -> bool | None:
     """Return whether any voter has a peer connection to this member, or None if no metrics show that."""
     voter_metrics = (seen.metrics.get(member.id) for member in seen.voters)
     peer_sets = [
@@ -113,7 +113,7 @@ class Presence:
             self.counted_at = -math.inf
             self._first_missed = min(now, self._first_missed)
 
-    def note_backups(self, observation: Observation) -> None:
+    def note_backups(self, observation: ClusterStatus) -> None:
         """Update `behind_backup` from the members' metrics. Call `note` first."""
         self.behind_backup = {
             member_id

@@ -24,7 +24,7 @@ from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health.check_result import Check
 from etcdmaint.health.checks.availability import ArmedAlarm, armed_alarms
 from etcdmaint.health.checks.checklist import run_checks
-from etcdmaint.health.defragmenting import with_backup
+from etcdmaint.health.defragmenting import append_backup_hint
 from etcdmaint.health.room.disk import Disk, Volumes
 from etcdmaint.health.survey import Survey, take_survey
 from etcdmaint.quantities import format_size, rough_duration
@@ -81,7 +81,11 @@ class MemberReport:
         """The size of the file at which the quota or the volume ends, whichever is first; None if not known."""
         quota = self.quota if (self.quota or 0) > 0 else None
         return min(
-            filter(None, (quota, self.disk.limit(self.quota) if self.disk else None)), default=None
+            filter(
+                None,
+                (quota, self.disk.db_size_limit_before_quota(self.quota) if self.disk else None),
+            ),
+            default=None,
         )
 
     @property
@@ -254,8 +258,8 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
     status = observation.status(member.id)
     answer = observation.statuses.get(member.id)
     # A member that is cut off names no leader, and its lag is the one that matters.
-    # So take the leader on which the voters that have answered (`voices`) agree.
-    leader_ids = {voter_status.leader for _, voter_status in observation.voices()} - {0}
+    # So take the leader on which the voters that have answered (`voter_statuses`) agree.
+    leader_ids = {voter_status.leader for _, voter_status in observation.voter_statuses()} - {0}
     leader_status = observation.status(leader_ids.pop()) if len(leader_ids) == 1 else None
     name = observation.name(member.id)
     metrics = observation.metrics.get(member.id)
@@ -286,7 +290,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
     # It gives no status, but its metrics show a running defragmentation.
     elif inflight:
         error = f"{name} does not answer because it is being defragmented ({endpoint})"
-        error = with_backup(error, metrics)
+        error = append_backup_hint(error, metrics)
     else:
         error = f"{name} gives no status: {answer}"
     if member.is_learner or not member.started:

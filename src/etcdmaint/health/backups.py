@@ -20,7 +20,7 @@ _COMMITS_TO_TRY: Final = 10
 # Commits that take longer than this may be delaying writes.
 _TRYING_SECONDS: Final = 1.0
 
-HELD_SHARE: Final = 0.01
+UNFREED_QUOTA_SHARE: Final = 0.01
 """If compactions leave this share of the quota more in use, something keeps their pages from being freed."""
 
 Commit = Callable[[int], Awaitable[None]]
@@ -35,7 +35,7 @@ class BackupState(Enum):
     UNKNOWN = auto()
 
 
-def backup_of(metrics: MemberMetrics | None, *, after_commit: bool = False) -> BackupState:
+def backup_state(metrics: MemberMetrics | None, *, after_commit: bool = False) -> BackupState:
     """Return whether a member's /metrics show a backup.
 
     Some releases do not count every call (`undercounts_grpc_calls`), but still show the reads that were open at the last
@@ -53,7 +53,7 @@ def backup_of(metrics: MemberMetrics | None, *, after_commit: bool = False) -> B
     return BackupState.UNKNOWN
 
 
-def backup_of_any(answers: Iterable[BackupState]) -> BackupState:
+def combined_backup_state(answers: Iterable[BackupState]) -> BackupState:
     """Combine the answers of several members: YES if any is, NO if all are (at least one), else UNKNOWN."""
     distinct = set(answers)
     if BackupState.YES in distinct:
@@ -73,7 +73,7 @@ async def ask_for_backups(
     for member_id, metrics in zip(member_ids, scrapes, strict=True):
         if metrics is None:
             continue
-        answers[member_id] = backup_of(metrics)
+        answers[member_id] = backup_state(metrics)
         if commit and answers[member_id] is BackupState.UNKNOWN:
             answers[member_id] = await _ask_after_commits(cluster, member_id, commit)
     return answers
@@ -85,7 +85,7 @@ async def _ask_after_commits(cluster: ClusterClient, member_id: int, commit: Com
     deadline = loop.time() + _TRYING_SECONDS
     for _ in range(_COMMITS_TO_TRY):
         await commit(member_id)
-        answer = backup_of(await cluster.metrics(member_id), after_commit=True)
+        answer = backup_state(await cluster.metrics(member_id), after_commit=True)
         if answer is not BackupState.UNKNOWN or loop.time() > deadline:
             return answer
     return BackupState.UNKNOWN

@@ -49,13 +49,13 @@ class CheckName(StrEnum):
         """Return this check as not checked: nothing wrong was seen, but not everything could be seen."""
         return Check(self, CheckResult.NOT_CHECKED, reason)
 
-    def unless_missing(self, members: Iterable[object], message: str) -> Check:
+    def passed_if_all_answered(self, members: Iterable[object], message: str) -> Check:
         """Return this check as passed, or as not checked if there are `members` that gave no status."""
         names = ", ".join(sorted(map(str, members)))
         return self.not_checked(f"no status from {names}") if names else self.passed(message)
 
 
-OPTIONAL = frozenset(
+OPTIONAL_CHECKS = frozenset(
     {
         *(CheckName.SAME_HASHES, CheckName.API_SERVER_CACHE, CheckName.READ_LATENCY),
         *(CheckName.WAL_FSYNC, CheckName.BACKEND_COMMIT, CheckName.PEER_LATENCY),

@@ -36,13 +36,13 @@ _LONGEST_RETENTION: Final = 15 * 24 * 3600.0
 _TIMEOUT: Final = 2.0
 
 # A policy's message ends with one of these.
-UNCOMPACTED: Final = (
+UNCOMPACTED_MESSAGE: Final = (
     "This etcd shows no recent compaction, and a run frees no space that history takes. Unless etcd keeps "
     "it on purpose (--auto-compaction-retention), set spec.compaction.interval of its EtcdConnection, or the "
     "annotation etcdmaint.io/compaction-interval of its EtcdCluster. That drops all history older than the "
     "interval."
 )
-NOT_COMPACTING: Final = (
+NOT_COMPACTING_MESSAGE: Final = (
     "The compaction of this etcd has stopped, and a run frees no space that history takes."
 )
 
@@ -53,16 +53,16 @@ class CompactionEvidence:
 
     revision: int
     """History is compacted at least this far; 0 if it never was."""
-    kept: int
+    oldest_readable_revision: int
     """The oldest revision that is known to have been readable."""
     since: float
-    """When `kept` was first seen."""
+    """When `oldest_readable_revision` was first seen."""
     head: int
     """The store's revision at that time."""
-    advanced: bool = False
+    saw_compaction: bool = False
     """Whether a compaction was noticed at that time. Otherwise it was the first poll."""
-    overdue: float = 0.0
-    """Seconds for which `kept` has stayed readable with many revisions after it; 0 below STALLED_SECONDS."""
+    overdue_seconds: float = 0.0
+    """Seconds for which `oldest_readable_revision` has stayed readable with many revisions after it; 0 below STALLED_SECONDS."""
 
 
 def compacted_revision_in(scrapes: Iterable[MemberMetrics | None]) -> int | None:
@@ -72,24 +72,26 @@ def compacted_revision_in(scrapes: Iterable[MemberMetrics | None]) -> int | None
 
 
 class CompactionObserver:
-    """Follows the compaction of one etcd. `seen` is the evidence so far, or None before there is any."""
+    """Follows the compaction of one etcd. `evidence` is the evidence so far, or None before there is any."""
 
     def __init__(self) -> None:
-        self.seen: CompactionEvidence | None = None
+        self.evidence: CompactionEvidence | None = None
 
     def forget(self) -> None:
         """Drop the evidence, because the store is another one or was restored."""
-        self.seen = None
+        self.evidence = None
 
     def record(self, revision: int, head: int, now: float) -> None:
         """Record the compacted revision, from /metrics or from a compaction that etcd has accepted."""
-        if self.seen is None or revision > self.seen.revision:
-            self.seen = CompactionEvidence(
+        if self.evidence is None or revision > self.evidence.revision:
+            self.evidence = CompactionEvidence(
                 revision=revision,
-                kept=max(revision, self.seen.kept if self.seen else 1),
+                oldest_readable_revision=max(
+                    revision, self.evidence.oldest_readable_revision if self.evidence else 1
+                ),
                 since=now,
                 head=head,
-                advanced=self.seen is not None,
+                saw_compaction=self.evidence is not None,
             )
 
     async def poll(self, member: MemberClient, key: bytes, head: int, now: float) -> None:
@@ -97,16 +99,21 @@ class CompactionObserver:
 
         After the first poll it reads only if the answer matters: no compaction is known, or one is overdue.
         """
-        evidence = self.seen
+        evidence = self.evidence
         if evidence is None:
-            self.seen = await _first_poll(member, key, head, now)
+            self.evidence = await _first_poll(member, key, head, now)
             return
         waited = now - evidence.since
-        is_due = head - evidence.kept > MANY_REVISIONS and waited > STALLED_SECONDS
+        is_due = (
+            head - evidence.oldest_readable_revision > MANY_REVISIONS and waited > STALLED_SECONDS
+        )
         if not is_due and evidence.revision:
             return
-        if not await self.is_compacted(member, key, evidence.kept, now) and is_due:
-            self.seen = replace(evidence, overdue=waited)
+        if (
+            not await self.is_compacted(member, key, evidence.oldest_readable_revision, now)
+            and is_due
+        ):
+            self.evidence = replace(evidence, overdue_seconds=waited)
 
     async def is_compacted(
         self, member: MemberClient, key: bytes, revision: int, now: float
@@ -115,8 +122,12 @@ class CompactionObserver:
         if await _is_readable(member, key, revision):
             return False
         head = await _head(member, key)
-        self.seen = CompactionEvidence(
-            revision=revision + 1, kept=head, since=now, head=head, advanced=True
+        self.evidence = CompactionEvidence(
+            revision=revision + 1,
+            oldest_readable_revision=head,
+            since=now,
+            head=head,
+            saw_compaction=True,
         )
         return True
 
@@ -129,9 +140,11 @@ async def _first_poll(
     # Try the revision just over MANY_REVISIONS back, and then the very first.
     for revision in sorted({max(head - MANY_REVISIONS - 1, 1), 1}, reverse=True):
         if not await _is_readable(member, key, revision):
-            return CompactionEvidence(revision=revision + 1, kept=kept, since=now, head=head)
+            return CompactionEvidence(
+                revision=revision + 1, oldest_readable_revision=kept, since=now, head=head
+            )
         kept = revision
-    return CompactionEvidence(revision=0, kept=1, since=now, head=head)
+    return CompactionEvidence(revision=0, oldest_readable_revision=1, since=now, head=head)
 
 
 async def _is_readable(member: MemberClient, key: bytes, revision: int) -> bool:
@@ -185,7 +198,7 @@ def judge_by_metrics(
     watched_seconds = now - evidence.since
     # Count the idle time from the last compaction that we noticed. Without any known time, count it from our
     # first poll, once that is long enough ago to matter.
-    if evidence.advanced or (not last and watched_seconds > STALLED_SECONDS):
+    if evidence.saw_compaction or (not last and watched_seconds > STALLED_SECONDS):
         last = max(last, evidence.since)
     kept = max(head - evidence.revision, 0)
     check = judge_history(
@@ -200,12 +213,12 @@ def judge_by_metrics(
     if not (check.has_failed and evidence.revision and head == evidence.head):
         return check
     # The head has not moved, and etcd's own compactor does not compact while nothing is written.
-    if evidence.advanced:
+    if evidence.saw_compaction:
         return check.name.passed(f"{kept} revisions are kept, and nothing is written")
     return replace(check, urgent=False)
 
 
-def before_any_seen(check: Check, kept: int) -> Check:
+def unchecked_if_long_history(check: Check, kept: int) -> Check:
     """Return the check as "not checked" if it has passed with a long history.
 
     Callers use this while no compaction was seen yet, as after a restart.
@@ -223,22 +236,20 @@ def judge_by_reads(evidence: CompactionEvidence, head: int) -> Check:
     check = CheckName.COMPACTION
     if not evidence.revision:
         return replace(judge_history(head, None, never_compacted=True), urgent=False)
-    kept = head - evidence.kept
-    if evidence.overdue:
-        text = (
-            f"at least {kept} revisions and {rough_duration(evidence.overdue)} of history are kept"
-        )
-        if evidence.overdue > _LONGEST_RETENTION and head != evidence.head:
+    kept = head - evidence.oldest_readable_revision
+    if evidence.overdue_seconds:
+        text = f"at least {kept} revisions and {rough_duration(evidence.overdue_seconds)} of history are kept"
+        if evidence.overdue_seconds > _LONGEST_RETENTION and head != evidence.head:
             return check.failed(text, urgent=False)
         return check.not_checked(f"{text}; only /metrics tell whether that is etcd's retention")
-    if evidence.advanced:
+    if evidence.saw_compaction:
         return check.passed("a compaction was seen")
     if kept > MANY_REVISIONS:
         return check.not_checked(f"at least {kept} revisions are kept; no compaction was seen yet")
     return check.passed("history has been compacted")
 
 
-def with_stall(checks: Iterable[Check]) -> tuple[Check, ...]:
+def with_compaction_stalled(checks: Iterable[Check]) -> tuple[Check, ...]:
     """Return the checks with Compaction failed, for an etcd that is not compacted at the requested interval.
 
     If Compaction had failed already, it becomes urgent.
@@ -253,7 +264,7 @@ def with_stall(checks: Iterable[Check]) -> tuple[Check, ...]:
 
 
 def needs_compactor(
-    seen: CompactionEvidence | None, checks: Iterable[Check], *, api_server: bool
+    evidence: CompactionEvidence | None, checks: Iterable[Check], *, api_server: bool
 ) -> bool:
     """Return whether etcd shows that nothing compacts it, and that this matters.
 
@@ -261,11 +272,11 @@ def needs_compactor(
     etcd was never compacted. That does not apply with an `api_server`, which gets time for its first
     compaction.
     """
-    if seen is None:
+    if evidence is None:
         return False
     failed = {each.name: each for each in checks if each.has_failed}
     check = failed.get(CheckName.COMPACTION)
-    if not seen.revision:
+    if not evidence.revision:
         return check is not None or (CheckName.SPACE in failed and not api_server)
     # A failure that is not urgent may be a long retention.
     return check is not None and check.urgent

@@ -29,10 +29,10 @@ T = TypeVar("T")
 MIXED_CLUSTERS = "MixedClusters"
 SPLIT_CLUSTER = "SplitCluster"
 MEMBERS_DIFFER = "MembersDiffer"
-DIFFERENCES = frozenset({MIXED_CLUSTERS, SPLIT_CLUSTER, MEMBERS_DIFFER})
+DIFFERENCE_REASONS = frozenset({MIXED_CLUSTERS, SPLIT_CLUSTER, MEMBERS_DIFFER})
 """The reasons that a difference can have."""
 
-RECOUNT_AFTER = 60.0
+RECOUNT_AFTER_SECONDS = 60.0
 """Seconds between thorough comparisons that pass: a member applies no write while it counts its keys."""
 
 # Written often, so their revisions show even a gap that is smaller than the writes during one read.

@@ -12,7 +12,7 @@ from etcdmaint.errors import EtcdError, RPCTimeout
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.backups import BackupState, backup_of
+from etcdmaint.health.backups import BackupState, backup_state
 
 DEFRAGMENTING = "DefragmentationInFlight"
 BEHIND_BACKUP = (
@@ -48,10 +48,10 @@ async def find_defragmenting(
     return {each: metrics for each, metrics in scrapes if metrics and metrics.defrag_inflight}
 
 
-def with_backup(sentence: str, metrics: MemberMetrics | None) -> str:
+def append_backup_hint(sentence: str, metrics: MemberMetrics | None) -> str:
     """Append to a message about a defragmentation that a backup delays it, or may, if `metrics` suggest so."""
     if metrics and metrics.snapshot_streams:
         return f"{sentence}. {BEHIND_BACKUP}"
-    if metrics and backup_of(metrics) is BackupState.UNKNOWN:
+    if metrics and backup_state(metrics) is BackupState.UNKNOWN:
         return f"{sentence}. {MAYBE_BEHIND_BACKUP}"
     return sentence

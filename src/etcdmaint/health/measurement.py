@@ -17,12 +17,12 @@ from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, Space
 from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.known_cluster import Fingerprint
 from etcdmaint.etcd.types import AlarmKind, Member
-from etcdmaint.health.check_result import OPTIONAL, Check, CheckResult
+from etcdmaint.health.check_result import OPTIONAL_CHECKS, Check, CheckResult
 from etcdmaint.health.checks.availability import armed_alarms
 from etcdmaint.health.checks.checklist import run_checks
-from etcdmaint.health.observation import Observation, judge
+from etcdmaint.health.observation import ClusterStatus, require_healthy
 from etcdmaint.health.restore_detection import answers_in, earliest_revision
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_count
 
@@ -46,11 +46,11 @@ class Measurement:
     compaction: CompactionStatus | None = None
     checks: tuple[Check, ...] = ()
     protected: Condition | None = None
-    outdated: tuple[str, ...] | None = None
+    outdated_endpoints: tuple[str, ...] | None = None
     """The given endpoints that lead to no member; None where that is not known."""
     volume_usage: Mapping[int, float] = field(default_factory=dict)
     """By member ID, the share that is taken of each volume that fills before the quota is reached."""
-    volume_limit: int | None = None
+    db_size_at_full_volume: int | None = None
     """The size of the file at which the first of them is full."""
     restored: bool = False
     """Whether etcd was restored since the previous measurement."""
@@ -64,7 +64,7 @@ class Measurement:
     """What the measured cluster is recognized by."""
     hosts: Mapping[int, Host] = field(default_factory=dict)
     """The sizes that count for each member, by member ID."""
-    outlook: str = ""
+    protection_outlook: str = ""
     """A sentence on what quota protection would absorb, or "" if it is turned on."""
     error: EtcdmaintError | None = None
     """Why no member could be asked."""
@@ -82,12 +82,12 @@ class Measurement:
             return Condition(None, "NotMeasured", "No member could be asked.")
         details = "Run `etcdmaint diagnose -o wide` with --connection for details."
         if failed := [check.name for check in self.checks if check.has_failed]:
-            if any(share > NEARLY_FULL for share in self.volume_usage.values()):
+            if any(share > NEARLY_FULL_SHARE for share in self.volume_usage.values()):
                 details = f"A member's volume is nearly full. {details}"
             return Condition(False, f"{failed[0]}Failed", f"Failed: {', '.join(failed)}. {details}")
         unchecked = (each.name for each in self.checks if each.result is CheckResult.NOT_CHECKED)
-        # A healthy cluster may have nothing to measure for the `OPTIONAL` checks.
-        if names := ", ".join(name for name in unchecked if name not in OPTIONAL):
+        # A healthy cluster may have nothing to measure for the `OPTIONAL_CHECKS` checks.
+        if names := ", ".join(name for name in unchecked if name not in OPTIONAL_CHECKS):
             return Condition(None, "NotChecked", f"Not checked: {names}. {details}")
         return Condition(True, "ChecksPassed", "No check failed.")
 
@@ -106,8 +106,8 @@ def unreachable(error: EtcdmaintError) -> Measurement:
     )
 
 
-def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check]) -> Measurement:
-    """Return the conditions, the members and the checks of a survey; `of_same_metrics` as in `run_checks`."""
+def measurement_of(survey: Survey, *, reusable_checks: Sequence[Check]) -> Measurement:
+    """Return the conditions, the members and the checks of a survey; `reusable_checks` as in `run_checks`."""
     observation = survey.observation
     defragmenting = [
         each for each, metrics in observation.metrics.items() if metrics and metrics.defrag_inflight
@@ -120,14 +120,16 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check]) -> Measu
     answers = [observation.status(member.id) for member in observation.members]
     # The volumes that fill before NOSPACE would stop the writes.
     limiting_disks = {
-        i: disk for i, disk in survey.disks.items() if disk.ends_before(survey.quota(i))
+        i: disk for i, disk in survey.disks.items() if disk.fills_before_quota(survey.quota(i))
     }
-    limits = (disk.limit(survey.quota(i)) for i, disk in limiting_disks.items())
+    limits = (
+        disk.db_size_limit_before_quota(survey.quota(i)) for i, disk in limiting_disks.items()
+    )
     return Measurement(
         reachable=_reachable(observation, faults, survey.read_error),
         faults=faults,
         healthy=_healthy(survey),
-        checks=run_checks(survey, of_same_metrics=of_same_metrics),
+        checks=run_checks(survey, reusable_checks=reusable_checks),
         cluster_id=survey.cluster_id,
         members=tuple(
             _row(member, observation, survey.quota(member.id)) for member in observation.members
@@ -136,13 +138,13 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check]) -> Measu
         earliest_revision=min(map(earliest_revision, answers_in(observation)), default=0),
         alarms=frozenset(alarm.kind for alarm in observation.alarms),
         volume_usage={member_id: disk.usage for member_id, disk in limiting_disks.items()},
-        volume_limit=min(filter(None, limits), default=None),
+        db_size_at_full_volume=min(filter(None, limits), default=None),
         reads_fail=survey.read_error is not None,
     )
 
 
 def _reachable(
-    observation: Observation, faults: Mapping[int, EtcdError], probe_error: EtcdmaintError | None
+    observation: ClusterStatus, faults: Mapping[int, EtcdError], probe_error: EtcdmaintError | None
 ) -> Condition:
     """Return the condition Reachable. A member that is being defragmented does not make it false."""
     if faults:
@@ -172,7 +174,7 @@ def _healthy(survey: Survey) -> Condition:
     # Metrics are read only now and then, and a backup that is in progress is no fault.
     observation = replace(survey.observation, metrics={})
     try:
-        judge(observation)
+        require_healthy(observation)
     except ClusterNotHealthy as error:
         return Condition(False, error.reason, str(error))
     if whose := ", ".join(each.owner for each in armed_alarms(observation)):
@@ -183,7 +185,7 @@ def _healthy(survey: Survey) -> Condition:
     return Condition(True, "Healthy", f"Member {leader} leads, and no alarm is armed.")
 
 
-def _row(member: Member, observation: Observation, quota: int | None) -> ConnectionMember:
+def _row(member: Member, observation: ClusterStatus, quota: int | None) -> ConnectionMember:
     """Return a member's entry for the status. It has no role or sizes if the member did not answer."""
     status = observation.status(member.id)
     row = ConnectionMember(

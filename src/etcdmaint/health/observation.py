@@ -1,6 +1,6 @@
 """The health check that decides whether a member may be defragmented now.
 
-`observe` asks the members, and `judge` decides without any request. It goes by what etcd itself says, not by
+`observe` asks the members, and `require_healthy` decides without any request. It goes by what etcd itself says, not by
 Kubernetes objects: under NOSPACE every Pod of an etcd is NotReady, so a check of readiness would refuse exactly
 the clusters that need help.
 
@@ -26,33 +26,33 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Alarm, AlarmKind, DesiredMember, Member, MemberStatus, format_id
-from etcdmaint.health.defragmenting import DEFRAGMENTING, find_defragmenting, with_backup
+from etcdmaint.health.defragmenting import DEFRAGMENTING, append_backup_hint, find_defragmenting
 from etcdmaint.quantities import format_count, format_part_of_whole
 
-START_LAG = 1000
+START_LAG_ENTRIES = 1000
 """Raft entries that a voter may be behind when a member's defragmentation begins."""
 
-SETTLED_LAG = 100
+SETTLED_LAG_ENTRIES = 100
 """Raft entries that a voter may be behind between the defragmentations of two members."""
 
 _ALARM = re.compile(r"(?:memberID:(\d+))?\s*alarm:(\w+)")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Observation:
+class ClusterStatus:
     """What the members said at about one instant.
 
-    `leader_committed` was sampled before the statuses, so that comparing with it errs on the safe side: it
+    `committed_index` was sampled before the statuses, so that comparing with it errs on the safe side: it
     is the highest that any member knew to be committed, which is the leader's where there is one.
-    `busy` has, for each member whose /metrics cannot be read, the error of a backend read, if it failed.
+    `backend_read_errors` has, for each member whose /metrics cannot be read, the error of a backend read, if it failed.
     `down` are members that do not answer and that a person accepts as down: they are not in `members`.
     """
 
     members: tuple[Member, ...]
     statuses: Mapping[int, MemberStatus | EtcdError]
     metrics: Mapping[int, MemberMetrics | None] = field(default_factory=dict)
-    busy: Mapping[int, EtcdError] = field(default_factory=dict)
-    leader_committed: int = 0
+    backend_read_errors: Mapping[int, EtcdError] = field(default_factory=dict)
+    committed_index: int = 0
     names: Mapping[int, str] = field(default_factory=dict)
     down: tuple[Member, ...] = ()
 
@@ -66,7 +66,7 @@ class Observation:
         status = self.statuses.get(member_id)
         return status if isinstance(status, MemberStatus) else None
 
-    def voices(self) -> Iterator[tuple[str, MemberStatus]]:
+    def voter_statuses(self) -> Iterator[tuple[str, MemberStatus]]:
         """Yield the name and the status of each voter that has answered."""
         for member in self.voters:
             if (status := self.status(member.id)) is not None:
@@ -75,7 +75,7 @@ class Observation:
     @property
     def leader(self) -> int:
         """The member that the voters call leader; 0 when they do not agree."""
-        views = {status.leader for _, status in self.voices()}
+        views = {status.leader for _, status in self.voter_statuses()}
         return views.pop() if len(views) == 1 else 0
 
     @property
@@ -116,13 +116,13 @@ async def observe(
     names: Mapping[int, str] | None = None,
     accept_down: Collection[str] = (),
     also_down: Callable[[Mapping[int, MemberStatus | EtcdError]], Collection[str]] | None,
-    late_pages: Mapping[int, float] | None = None,
-) -> Observation:
+    slow_metrics_timeouts: Mapping[int, float] | None = None,
+) -> ClusterStatus:
     """Read the member list, every member's Status and, with `metrics_timeout`, its activity.
 
     Costs two Status RPCs a member, and one scrape of /metrics. Raises EtcdError when no member gives a
     member list; a member that does not answer is part of the observation, unless `accept_down` names it,
-    or `also_down` does when it is given the answers. `late_pages` has a longer `metrics_timeout` for
+    or `also_down` does when it is given the answers. `slow_metrics_timeouts` has a longer `metrics_timeout` for
     members whose /metrics are slow. It does not apply once a member reports an error, such as NOSPACE.
     """
     await cluster.refresh()
@@ -139,16 +139,16 @@ async def observe(
     # A member may give no status because it is being defragmented, which its /metrics can show.
     if incomplete or metrics_timeout is not None:
         metrics.update(await find_defragmenting(cluster, first_statuses, metrics_timeout))
-    # `judge` objects to a member without a status anyway, so the second poll is left out.
+    # `require_healthy` objects to a member without a status anyway, so the second poll is left out.
     if incomplete:
-        return Observation(
+        return ClusterStatus(
             members=members, statuses=first_statuses, metrics=metrics, names=names, down=down
         )
     # The committed index comes from the first poll and the applied indexes from the second, so writes in
     # between do not look like lag. All members count, because during an election there may be no leader.
     committed = [s.raft_index for s in first_statuses.values() if isinstance(s, MemberStatus)]
     has_errors = any(s.errors for s in first_statuses.values() if isinstance(s, MemberStatus))
-    longer_timeouts = {} if has_errors else late_pages or {}
+    longer_timeouts = {} if has_errors else slow_metrics_timeouts or {}
     busy: dict[int, EtcdError] = {}
 
     async def read_activity(member_id: int, seconds: float) -> None:
@@ -163,12 +163,12 @@ async def observe(
     if metrics_timeout is not None:
         others = (member.id for member in members if member.id not in longer_timeouts)
         await asyncio.gather(*(read_activity(each, metrics_timeout) for each in others))
-    return Observation(
+    return ClusterStatus(
         members=members,
         statuses=statuses,
         metrics=metrics,
-        busy=busy,
-        leader_committed=max(committed, default=0),
+        backend_read_errors=busy,
+        committed_index=max(committed, default=0),
         names=names,
         down=down,
     )
@@ -205,11 +205,11 @@ Objections = Iterator[tuple[str, str]]
 """Pairs of a reason and its message. Only the first one counts, so each check may rely on those before it."""
 
 
-def judge(
-    observation: Observation,
+def require_healthy(
+    observation: ClusterStatus,
     *,
     desired: Collection[DesiredMember] | None = None,
-    lag: int = START_LAG,
+    lag: int = START_LAG_ENTRIES,
 ) -> None:
     """Raise ClusterNotHealthy with the first objection to defragmenting a member, if any."""
     for check in (
@@ -224,13 +224,13 @@ def judge(
             raise ClusterNotHealthy(reason, why)
 
 
-def _defragmentation(observation: Observation, member_id: int) -> Objections:
+def _defragmentation(observation: ClusterStatus, member_id: int) -> Objections:
     if (metrics := observation.metrics.get(member_id)) and metrics.defrag_inflight:
         message = f"member {observation.name(member_id)} is being defragmented"
-        yield DEFRAGMENTING, with_backup(message, metrics)
+        yield DEFRAGMENTING, append_backup_hint(message, metrics)
 
 
-def _presence(observation: Observation) -> Objections:
+def _presence(observation: ClusterStatus) -> Objections:
     """Yield an objection for each member that has not started or gave no status."""
     # A defragmenting member comes first: no run can go on without it, even if it is accepted as down.
     for member in (*observation.members, *observation.down):
@@ -248,7 +248,7 @@ def _presence(observation: Observation) -> Objections:
             yield "MemberUnreachable", f"member {name} was not asked"
 
 
-def _agreement(observation: Observation, desired: Collection[DesiredMember] | None) -> Objections:
+def _agreement(observation: ClusterStatus, desired: Collection[DesiredMember] | None) -> Objections:
     """Yield objections if etcd's member list differs from the `desired` members."""
     if desired is None:
         return
@@ -261,42 +261,44 @@ def _agreement(observation: Observation, desired: Collection[DesiredMember] | No
             yield "MembersDisagree", f"member {wanted.name} is desired, but etcd does not list it"
 
 
-def leadership_objections(seen: Observation) -> Objections:
+def leadership_objections(observation: ClusterStatus) -> Objections:
     """Yield objections if the voters have no quorum, or do not agree on one leader and term."""
-    # `judge` gets here only if all of `seen.voters` have answered. Those accepted as down are not among them.
-    answering = len(seen.voters)
-    voters = answering + sum(not member.is_learner for member in seen.down)
+    # `require_healthy` gets here only if all of `observation.voters` have answered. Those accepted as down are not among them.
+    answering = len(observation.voters)
+    voters = answering + sum(not member.is_learner for member in observation.down)
     if 2 * answering <= voters:
         answer = format_part_of_whole(answering, voters, "voter", "answers", "answer")
         yield "NoQuorum", f"{answer}, which is no majority"
     leaders: dict[int, str] = {}
     terms: dict[int, str] = {}
-    for name, status in seen.voices():
+    for name, status in observation.voter_statuses():
         if status.leader == 0:
             yield "NoLeader", f"member {name} sees no leader"
         leaders.setdefault(status.leader, name)
         terms.setdefault(status.raft_term, name)
     if len(leaders) != 1:
-        details = ", ".join(f"{name} says {seen.name(leader)}" for leader, name in leaders.items())
+        details = ", ".join(
+            f"{name} says {observation.name(leader)}" for leader, name in leaders.items()
+        )
         yield "LeaderDisagreement", f"the members name different leaders: {details}"
     if len(terms) != 1:
         details = ", ".join(f"{name} is in {term}" for term, name in terms.items())
         yield "TermDisagreement", f"the members are in different raft terms: {details}"
-    if seen.leader in {member.id for member in seen.down}:
-        yield "LeaderUnknown", f"the leader {seen.name(seen.leader)} is down"
-    elif seen.leader not in {member.id for member in seen.voters}:
-        details = f"the leader {format_id(seen.leader)} is no voter in the member list"
+    if observation.leader in {member.id for member in observation.down}:
+        yield "LeaderUnknown", f"the leader {observation.name(observation.leader)} is down"
+    elif observation.leader not in {member.id for member in observation.voters}:
+        details = f"the leader {format_id(observation.leader)} is no voter in the member list"
         yield "LeaderUnknown", details
 
 
-def _corruption(observation: Observation) -> Objections:
+def _corruption(observation: ClusterStatus) -> Objections:
     for alarm in observation.alarms:
         if alarm.kind is AlarmKind.CORRUPT:
             whose = observation.name(alarm.member_id) if alarm.member_id else "the cluster"
             yield "CorruptAlarm", f"the CORRUPT alarm is armed for {whose}"
 
 
-def _activities(observation: Observation) -> Objections:
+def _activities(observation: ClusterStatus) -> Objections:
     """Yield an objection for a downgrade, a blocked backend, a defragmentation or a snapshot in progress."""
     for member in (*observation.members, *observation.down):
         name = observation.name(member.id)
@@ -304,7 +306,7 @@ def _activities(observation: Observation) -> Objections:
         metrics = observation.metrics.get(member.id)
         if status is not None and status.downgrade_enabled:
             yield "DowngradeEnabled", "a downgrade of the cluster is under way"
-        if fault := observation.busy.get(member.id):
+        if fault := observation.backend_read_errors.get(member.id):
             yield "MemberBusy", f"member {name} does not answer a read of its backend: {fault}"
         if metrics is None:
             continue
@@ -316,9 +318,9 @@ def _activities(observation: Observation) -> Objections:
             yield "RaftSnapshotInProgress", message
 
 
-def _lag(observation: Observation, allowed: int) -> Objections:
-    for name, status in observation.voices():
-        behind = observation.leader_committed - status.raft_applied_index
+def _lag(observation: ClusterStatus, allowed: int) -> Objections:
+    for name, status in observation.voter_statuses():
+        behind = observation.committed_index - status.raft_applied_index
         if behind > allowed:
             message = f"member {name} is {behind} raft entries behind, {allowed} are allowed"
             yield "RaftLag", message

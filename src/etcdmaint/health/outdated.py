@@ -43,9 +43,11 @@ def _awaits_compaction(survey: Survey, checks: Sequence[Check]) -> bool:
 
     On an etcd that is compacted regularly it cannot, so a burst of compactions costs no scrapes.
     """
-    if needs_compactor(survey.compacted, checks, api_server=False):
+    if needs_compactor(survey.compaction_evidence, checks, api_server=False):
         return True
     has_passed = any(
         each.name is CheckName.COMPACTION and each.result is CheckResult.PASSED for each in checks
     )
-    return not has_passed and compacted_revision_in(survey.latest.members.values()) is not None
+    return (
+        not has_passed and compacted_revision_in(survey.latest_scrape.members.values()) is not None
+    )

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 
 def earliest_revision(status: MemberStatus) -> int:
@@ -24,7 +24,7 @@ def earliest_revision(status: MemberStatus) -> int:
     return max(0, status.header.revision - status.raft_index) if status.raft_index else 0
 
 
-def answers_in(observation: Observation) -> list[MemberStatus]:
+def answers_in(observation: ClusterStatus) -> list[MemberStatus]:
     """Return the Status of each member that gave one."""
     return [each for each in observation.statuses.values() if isinstance(each, MemberStatus)]
 

@@ -16,7 +16,7 @@ from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.task_group import TaskGroup
 
 # Seconds. Reads that are far apart do not meet the same stall.
-EVERY = 0.5
+READ_INTERVAL_SECONDS = 0.5
 _TIMEOUT = 2.0
 # The queues of a link may make a round trip so many times as long.
 _QUEUED = 3
@@ -26,22 +26,22 @@ _QUEUED = 3
 class TimedReads:
     """The timings of one member, in seconds.
 
-    `seconds` has each linearizable read. `round_trip` is the quickest answer of any kind. `usual_trip` is the
+    `seconds` has each linearizable read. `round_trip` is the quickest answer of any kind. `median_round_trip` is the
     median of the answers that need neither raft nor the database.
     """
 
     seconds: tuple[float, ...]
     round_trip: float
-    usual_trip: float = 0.0
+    median_round_trip: float = 0.0
 
     @property
-    def on_the_way(self) -> float:
+    def network_seconds(self) -> float:
         """The seconds of a usual answer that are due to the network.
 
-        That is `usual_trip`, since a long link has queues. But it is at most three times the quickest answer:
+        That is `median_round_trip`, since a long link has queues. But it is at most three times the quickest answer:
         on a short link, a late answer is due to the member.
         """
-        return max(self.round_trip, min(self.usual_trip, _QUEUED * self.round_trip))
+        return max(self.round_trip, min(self.median_round_trip, _QUEUED * self.round_trip))
 
 
 async def time_reads(cluster: ClusterClient, seconds: float, every: float) -> dict[int, TimedReads]:

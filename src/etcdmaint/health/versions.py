@@ -15,7 +15,7 @@ from enum import StrEnum
 Version = tuple[int, int, int]
 
 
-class Action(StrEnum):
+class HazardAction(StrEnum):
     """What to do about a hazard."""
 
     REFUSE = "refuse"
@@ -26,7 +26,7 @@ class Action(StrEnum):
 class Hazard:
     """One known defect; `fixed` has the first good release of each line that has the defect."""
 
-    action: Action
+    action: HazardAction
     defect: str
     fixed: tuple[Version, ...]
     introduced: Version = (0, 0, 0)
@@ -43,28 +43,28 @@ class Hazard:
 
 HAZARDS = (
     Hazard(
-        Action.REFUSE,
+        HazardAction.REFUSE,
         "a crash during defragmentation leaves members with different data (etcd#14685)",
         fixed=((3, 5, 6),),
         introduced=(3, 5, 0),
     ),
     Hazard(
-        Action.REFUSE,
+        HazardAction.REFUSE,
         "a leftover of an interrupted defragmentation is merged into the database (etcd#11613)",
         fixed=((3, 4, 4),),
     ),
     Hazard(
-        Action.WARN,
+        HazardAction.WARN,
         "defragmenting while a snapshot is applied can corrupt the member (etcd#20271)",
         fixed=((3, 4, 38), (3, 5, 23), (3, 6, 5)),
     ),
     Hazard(
-        Action.WARN,
+        HazardAction.WARN,
         "a full disk during defragmentation makes etcd panic (etcd#18810)",
         fixed=((3, 4, 35), (3, 5, 17)),
     ),
     Hazard(
-        Action.WARN,
+        HazardAction.WARN,
         "defragmentation drops the options of the database file (etcd#13713)",
         fixed=((3, 4, 19), (3, 5, 3)),
     ),
@@ -74,22 +74,22 @@ _AUTH = "with authentication on, a new member can end up with different data (et
 # These lose data without a defragmentation, so they are reported and block nothing.
 _DATA_DEFECTS = (
     Hazard(
-        Action.WARN,
+        HazardAction.WARN,
         "a crash under load leaves members with different data (etcd#13766)",
         fixed=((3, 5, 3),),
         introduced=(3, 5, 0),
     ),
     Hazard(
-        Action.WARN,
+        HazardAction.WARN,
         "with authentication on, a restart can leave members with different data (etcd#11651)",
         fixed=((3, 4, 8),),
         introduced=(3, 4, 0),
     ),
-    Hazard(Action.WARN, _AUTH, fixed=((3, 4, 22),), introduced=(3, 4, 20)),
-    Hazard(Action.WARN, _AUTH, fixed=((3, 5, 6),), introduced=(3, 5, 5)),
+    Hazard(HazardAction.WARN, _AUTH, fixed=((3, 4, 22),), introduced=(3, 4, 20)),
+    Hazard(HazardAction.WARN, _AUTH, fixed=((3, 5, 6),), introduced=(3, 5, 5)),
 )
 _SINGLE_VOTER = Hazard(
-    Action.WARN,
+    HazardAction.WARN,
     "a crash of the only voter can lose an acknowledged write (etcd#14370)",
     fixed=((3, 4, 21), (3, 5, 5)),
 )
@@ -101,7 +101,7 @@ def parse_version(text: str) -> Version | None:
     return (int(match[1]), int(match[2]), int(match[3])) if match else None
 
 
-def find_hazards(text: str) -> tuple[tuple[Action, str], ...]:
+def find_hazards(text: str) -> tuple[tuple[HazardAction, str], ...]:
     """Return the action and a sentence for each defect that endangers a defragmentation of this release."""
     return _matching(text, HAZARDS)
 
@@ -112,10 +112,10 @@ def find_data_defects(text: str, *, voters: int) -> list[str]:
     return [sentence for _, sentence in _matching(text, defects)] if parse_version(text) else []
 
 
-def _matching(text: str, hazards: Iterable[Hazard]) -> tuple[tuple[Action, str], ...]:
+def _matching(text: str, hazards: Iterable[Hazard]) -> tuple[tuple[HazardAction, str], ...]:
     version = parse_version(text)
     if version is None:
-        return ((Action.WARN, f"the release {text[:40]!r} is not known to this program"),)
+        return ((HazardAction.WARN, f"the release {text[:40]!r} is not known to this program"),)
     return tuple(
         (
             hazard.action,
@@ -132,5 +132,5 @@ def refused_releases(versions: Iterable[str], allowed: str = "") -> dict[str, st
         version: sentence
         for version in sorted(set(versions) - set(map(str.strip, allowed.split(","))))
         for action, sentence in find_hazards(version)
-        if action is Action.REFUSE
+        if action is HazardAction.REFUSE
     }

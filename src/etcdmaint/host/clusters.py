@@ -162,13 +162,13 @@ def _probes(host: HostConfiguration, member: Settings, endpoints: Sequence[Endpo
         return Probes()
     if host.profile.one_process or host.profile.pid_files:
         # k3s and k0s do not run etcd in a Pod.
-        return Probes(found=(), api_server=True, renew_deadline=host.renew_deadline)
+        return Probes(liveness_probes=(), api_server=True, renew_deadline=host.renew_deadline)
     try:
         probes = host_probes(host.pods, [each.url for each in member.client_urls])
     except (AttributeError, OverflowError, TypeError, ValueError):
         host.root.problems.append("a static Pod has a liveness probe that is not valid")
         return Probes()
     # No Pod runs it, and an environment file configures it: it is a service of the host.
-    if probes.found is None and member.source in host.profile.etcd_environments:
-        return Probes(found=())
+    if probes.liveness_probes is None and member.source in host.profile.etcd_environments:
+        return Probes(liveness_probes=())
     return probes

@@ -95,7 +95,7 @@ def show_volumes(
         disk = disk_of(
             volumes, observation.status(member_id), (pages or observation.metrics).get(member_id)
         )
-        if disk and disk.ends_before(sizes.quota):
+        if disk and disk.fills_before_quota(sizes.quota):
             metrics.MEMBER_VOLUME_USAGE.show(disk.usage, *labels, format_id(member_id))
 
 

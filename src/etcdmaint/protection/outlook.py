@@ -17,13 +17,13 @@ from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.hosts import with_other_volume
 from etcdmaint.health.room.next_fill import (
     CACHE_SECONDS,
+    FillingWrites,
     NextFill,
     Overload,
-    Writer,
     overloads,
     smallest_quota,
 )
@@ -37,9 +37,9 @@ _VALUES = tuple(1 << n for n in range(10, 21))
 _RATES = tuple(1 << n for n in range(20, 25))
 
 
-def outlook(target: Target, observation: Observation) -> str:
+def outlook(target: Target, observation: ClusterStatus) -> str:
     """Return the sentence, or "" if no member has answered, or none has a quota."""
-    statuses = [status for _, status in observation.voices()]
+    statuses = [status for _, status in observation.voter_statuses()]
     quotas = [member_sizes(target, observation, each.header.member_id).quota for each in statuses]
     if unknown := statuses and unknown_sizes(target, observation):
         return f"Quota protection would be limited, because {unknown}."
@@ -59,7 +59,7 @@ def outlook(target: Target, observation: Observation) -> str:
     observation = _with_only_keys(observation)
 
     def lacking(value: int, rate: int) -> list[Overload]:
-        writer = Writer(value, rate, recent=CACHE_SECONDS * rate)
+        writer = FillingWrites(value, rate, recent_bytes=CACHE_SECONDS * rate)
         return overloads(target, observation, quota, fill, writer)
 
     if found := lacking(_VALUES[0], _RATES[0]):
@@ -72,7 +72,7 @@ def outlook(target: Target, observation: Observation) -> str:
     )
 
 
-def _with_only_keys(observation: Observation) -> Observation:
+def _with_only_keys(observation: ClusterStatus) -> ClusterStatus:
     """Keep only the number of keys of each member's /metrics, rounded up to a power of two."""
     metrics = {
         member_id: MemberMetrics(keys=1 << each.keys.bit_length())

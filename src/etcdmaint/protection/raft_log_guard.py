@@ -97,8 +97,8 @@ class RaftLogGuard:
         """
         if (overload := self._hold) is None:
             return None
-        reason = NotProtected.LOG_IN_MEMORY if overload.of_memory else NoDiskSpace.reason
-        if overload.lacks_size:
+        reason = NotProtected.LOG_IN_MEMORY if overload.is_about_memory else NoDiskSpace.reason
+        if overload.size_is_unknown:
             reason = NotProtected.SIZE_UNKNOWN
         why = describe_overload(
             overload, self._fields, _describe_writer(self.cause), is_full=bool(self._sampler.alarms)
@@ -151,7 +151,7 @@ class RaftLogGuard:
         with suppress(PermissionDenied):
             tickets = await read_tickets(member, timeout=timeout)
         # The hold is in force already: etcd records it, or has no tickets that we can read to record it with.
-        is_final = self._is_left_full and not (self._hold and self._hold.lacks_size)
+        is_final = self._is_left_full and not (self._hold and self._hold.size_is_unknown)
         if is_final and (tickets.left_to_a_person or not tickets.count):
             return self.hold
         sizes = sizes_for_fill(self._sampler.believed(target), self._sampler.observation)
@@ -169,7 +169,7 @@ class RaftLogGuard:
         unknown = unknown_sizes(target, self._sampler.observation)
         is_recent = self._clock.monotonic() - self._checked_at < _UNSTORED_MAX_AGE
         is_unchanged = is_recent and unknown == self._unknown and not tickets.left_to_a_person
-        if self._is_left_full and self._hold and self._hold.lacks_size and is_unchanged:
+        if self._is_left_full and self._hold and self._hold.size_is_unknown and is_unchanged:
             return self.hold
         self._unknown = unknown
         self._checked_at = self._clock.monotonic()
@@ -179,7 +179,7 @@ class RaftLogGuard:
             await self._read_metrics(cluster)
             overload = await self._overload(member, target, NextFill.after_rescue(quota), 0)
         if tickets.left_to_a_person:
-            overload = ANY_OVERLOAD if overload is None or overload.lacks_size else overload
+            overload = ANY_OVERLOAD if overload is None or overload.size_is_unknown else overload
         else:
             # More live data leaves less room for writes, so a measured size can clear the overload. A size of 0
             # changes nothing, and one above `limit` counts only from the most exact function.
@@ -189,7 +189,9 @@ class RaftLogGuard:
                     overload = await self._overload(member, target, fill, size)
                 elif overload and size and measure is live[-1]:
                     overload = None  # Live data is too large for a rescue, so no next fill comes.
-            if overload and not (overload.lacks_size or await _store(member, tickets, timeout)):
+            if overload and not (
+                overload.size_is_unknown or await _store(member, tickets, timeout)
+            ):
                 overload = None
         self._hold = overload
         self._is_left_full = overload is not None
@@ -217,10 +219,10 @@ class RaftLogGuard:
         quota = smallest_quota(each.quota for each in sizes)
 
         def first(entry: float | None) -> Overload | None:
-            writer = replace(self.writes.writer, entry=entry)
+            writer = replace(self.writes.writer, entry_bytes=entry)
             return next(iter(overloads(target, observation, quota, fill, writer)), None)
 
-        sampled = self.writes.writer.entry
+        sampled = self.writes.writer.entry_bytes
         if self.writes.is_watched:
             return first(sampled)
         # The history is read only if entries of an unknown size would not fit.

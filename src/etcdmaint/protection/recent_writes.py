@@ -15,7 +15,7 @@ from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue, MemberStatus
-from etcdmaint.health.room.next_fill import CACHE_SECONDS, Writer
+from etcdmaint.health.room.next_fill import CACHE_SECONDS, FillingWrites
 from etcdmaint.storage.writes.latest_changes import latest_changes
 
 # Shares of the quota: the latest writes that a mean is taken of, and what is a burst between two samples.
@@ -62,16 +62,16 @@ class RecentWrites:
         return self._written[-1][1] if self._written else 0.0
 
     @property
-    def writer(self) -> Writer:
+    def writer(self) -> FillingWrites:
         """The writes as the samples show them. Without /metrics, every entry counts as large as a revision."""
         logged = self._entries_of_a_revision.value
         if self._stored_share.value:
             logged = 1 / self._stored_share.value
-        return Writer(
-            entry=max(self._revision_size.value, self._entry_size.value) or None,
+        return FillingWrites(
+            entry_bytes=max(self._revision_size.value, self._entry_size.value) or None,
             rate=self._rate.value,
-            recent=self._written[-1][1] - self._written[0][1] if self._written else 0.0,
-            logged_for_a_byte=max(1.0, logged),
+            recent_bytes=self._written[-1][1] - self._written[0][1] if self._written else 0.0,
+            logged_per_stored_byte=max(1.0, logged),
         )
 
     def add(

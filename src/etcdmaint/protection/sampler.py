@@ -3,7 +3,7 @@
 Every member reports the alarms of all, and all grow alike. So most samples ask only the fullest member.
 A quota or volume size that the user has stated is ignored if the samples contradict it.
 
-`desired_members` has the members that the operator of the cluster expects, each perhaps with a stated quota. `voices`
+`desired_members` has the members that the operator of the cluster expects, each perhaps with a stated quota. `voter_statuses`
 yields the voters that have answered.
 """
 
@@ -20,7 +20,7 @@ from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.outdated import may_have_restarted
 from etcdmaint.health.restore_detection import RestoreDetector, answers_in
 from etcdmaint.health.room.hosts import with_other_volume
@@ -51,7 +51,7 @@ class Sampler:
         self.contradiction = ""
         self.restores = 0
         self._clock = clock
-        self.observation = Observation(members=(), statuses={})
+        self.observation = ClusterStatus(members=(), statuses={})
         self._detector = RestoreDetector()
         self._fullest = self._samples = 0
         self._scraped_at = -math.inf
@@ -67,7 +67,7 @@ class Sampler:
     @property
     def voters(self) -> set[int]:
         """The voters that answer, and have a leader."""
-        statuses = (status for _, status in self.observation.voices())
+        statuses = (status for _, status in self.observation.voter_statuses())
         return {each.header.member_id for each in statuses if each.leader} & self.sizes.keys()
 
     def believed(self, target: Target) -> Target:
@@ -106,7 +106,7 @@ class Sampler:
         if self._detector.is_restored(answers_in(self.observation)):
             self.restores += 1
             self.sizes = {}
-            self.observation = Observation(members=(), statuses={})
+            self.observation = ClusterStatus(members=(), statuses={})
             self.contradiction = ""
             self._scraped_at = -math.inf
             return await self._sample(cluster, self._uncontradicted(target), urgent, everyone)
@@ -175,7 +175,7 @@ class Sampler:
             if not status.db_size_quota and (due or is_unknown):
                 response = await cluster.metrics(member_id, timeout=_TIMEOUT)
                 metrics[member_id] = response or metrics.get(member_id)
-        observation = self.observation = Observation(
+        observation = self.observation = ClusterStatus(
             members=cluster.members, statuses=statuses, metrics=metrics
         )
         self.sizes = {

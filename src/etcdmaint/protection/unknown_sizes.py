@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.etcd.target import SettingNames, Target
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.hosts import hosts_of
 from etcdmaint.protection.reasons import NotProtected
 
@@ -80,7 +80,7 @@ class UnknownSizes:
         return f"{self}. If you cannot, stop the writer, and run `etcdmaint rescue{flag}`"
 
 
-def unknown_sizes(target: Target, observation: Observation) -> UnknownSizes:
+def unknown_sizes(target: Target, observation: ClusterStatus) -> UnknownSizes:
     """Return which sizes are neither stated nor measured."""
     hosts = hosts_of(target, observation).values()
     return UnknownSizes(

@@ -26,8 +26,8 @@ from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
 from etcdmaint.compression.resources import INTERNAL_RESOURCES, ResourceTable
 from etcdmaint.compression.stored_value import FRAMED_CONTENTS, examine
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.room.fit import PAGE, QuotaUsage, ValueSizes, has_room
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.room.fit import PAGE_BYTES, QuotaUsage, ValueSizes, has_room
+from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.storage.object_reader import Examiner, ObjectReader
 
 MIN_SIZES: Final = (256, 512, 1024, 2048, 4096, 8192, 16384)
@@ -107,9 +107,9 @@ class Estimator:
                 examine=object_reader.examiner_for(*resource),
             )
 
-        self.live = Packer()
-        self.written = Packer()
-        self.then = Packer()
+        self.live = PagePacker()
+        self.written = PagePacker()
+        self.then = PagePacker()
         self.rewritten = 0
         self._sizes = Counter[int]()
         self._min_size = min_size
@@ -141,7 +141,9 @@ class Estimator:
     @property
     def sizes(self) -> ValueSizes:
         """The sizes of all live values."""
-        return ValueSizes.of((Packer.bytes_of(size, n) // n, n) for size, n in self._sizes.items())
+        return ValueSizes.from_size_counts(
+            (PagePacker.bytes_of(size, n) // n, n) for size, n in self._sizes.items()
+        )
 
     @property
     def secrets_left_out(self) -> int:
@@ -281,7 +283,7 @@ def forecast_file(
     if fill.quota is not None and written > 0:
         now = QuotaUsage(fill.in_use, fill.quota, fill.quota - fill.used, sizes)
         if not has_room(now, written, values):
-            defragmented = replace(now, in_use=live, spare=fill.quota - live)
+            defragmented = replace(now, in_use=live, bytes_below_quota=fill.quota - live)
             batches = _batches(defragmented, written, values)
     return FileForecast(
         fill=fill, live=live, written=written, peak=peak, then=then, batches=batches
@@ -290,7 +292,7 @@ def forecast_file(
 
 def _batches(usage: QuotaUsage, written: int, values: int) -> int | None:
     """Return the fewest equal batches of which one has room; None if not even one value has."""
-    max_batches = values or math.ceil(written / PAGE)
+    max_batches = values or math.ceil(written / PAGE_BYTES)
 
     def fits(batches: int) -> bool:
         return has_room(usage, math.ceil(written / batches), math.ceil(values / batches))

@@ -15,9 +15,9 @@ from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCl
 from tests.unit.protection.parts import ROOMY
 from tests.unit.protection.protected import Protected
 
-SMALL = ValueSizes.of([(1000, 1000)])
-LARGE = ValueSizes.of([(MIB, 1400)])
-HUGE = ValueSizes.of([(200 * MIB, 7)])
+SMALL = ValueSizes.from_size_counts([(1000, 1000)])
+LARGE = ValueSizes.from_size_counts([(MIB, 1400)])
+HUGE = ValueSizes.from_size_counts([(200 * MIB, 7)])
 INTERVAL = 300.0
 
 

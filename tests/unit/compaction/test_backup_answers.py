@@ -10,7 +10,12 @@ from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round
 from etcdmaint.cli.compaction.stepping import obstacle_to_compact
 from etcdmaint.compaction.election import State
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.backups import BackupState, ask_for_backups, backup_of, backup_of_any
+from etcdmaint.health.backups import (
+    BackupState,
+    ask_for_backups,
+    backup_state,
+    combined_backup_state,
+)
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection
@@ -19,7 +24,7 @@ from tests.unit.defrag.interference import SceneCluster
 from tests.unit.defrag.pretended import MIB, QUOTA, now, timeless
 
 # One compaction fits, unless a backup keeps its copies from taking each other's place.
-VALUES = ValueSizes.of([(MIB // 16, 20_000)])
+VALUES = ValueSizes.from_size_counts([(MIB // 16, 20_000)])
 BACKUP_SECONDS = 80.0
 COMMITS = {"txn", "probe", "compact", "election"}
 
@@ -189,17 +194,17 @@ def test_what_a_caller_does_on_an_answer(monkeypatch, caller, answer):
     ],
 )
 def test_only_a_fresh_commit_lets_open_reads_rule_out_a_backup(page, stale, after_commit):
-    assert (backup_of(page), backup_of(page, after_commit=True)) == (stale, after_commit)
+    assert (backup_state(page), backup_state(page, after_commit=True)) == (stale, after_commit)
 
 
 def test_a_cluster_has_no_backup_only_if_no_member_may_have_one():
-    assert backup_of_any([BackupState.NO, BackupState.NO]) is BackupState.NO
+    assert combined_backup_state([BackupState.NO, BackupState.NO]) is BackupState.NO
     assert (
-        backup_of_any([BackupState.NO, BackupState.UNKNOWN])
-        is backup_of_any([])
+        combined_backup_state([BackupState.NO, BackupState.UNKNOWN])
+        is combined_backup_state([])
         is BackupState.UNKNOWN
     )
-    assert backup_of_any([BackupState.UNKNOWN, BackupState.YES]) is BackupState.YES
+    assert combined_backup_state([BackupState.UNKNOWN, BackupState.YES]) is BackupState.YES
 
 
 def test_writes_do_not_hurry_compact_into_a_backup_that_it_waits_for(monkeypatch):
@@ -295,7 +300,7 @@ def test_reads_that_never_end_hold_back_a_purge_for_five_minutes(monkeypatch):
 
 def test_a_backup_that_begins_between_two_steps_is_found_before_the_next(monkeypatch):
     stage = Backed(monkeypatch, "misses", False)
-    stage.values = ValueSizes.of([(MIB // 8, 10_000)])
+    stage.values = ValueSizes.from_size_counts([(MIB // 8, 10_000)])
     stage.before("compact", lambda: setattr(stage, "is_read", True))
     timeless(command(stage))
     assert stage.compactions[1] - stage.compactions[0] <= stage.compactions[0]
@@ -341,7 +346,7 @@ def warning_of(stage, capsys, values, caller=hold_round):
     return " ".join(capsys.readouterr().err.split()).partition("warning: ")[2]
 
 
-MANY = ValueSizes.of([(MIB, 20), (2000, 600_000)])
+MANY = ValueSizes.from_size_counts([(MIB, 20), (2000, 600_000)])
 
 
 @pytest.mark.parametrize(
@@ -364,7 +369,7 @@ def test_a_command_says_at_once_that_an_unknown_answer_makes_it_slow(
 
 def test_one_step_is_offered_only_if_it_fits(monkeypatch, capsys):
     stage = Backed(monkeypatch, "no page", False)
-    said = warning_of(stage, capsys, ValueSizes.of([(MIB, 600), (1000, 600_000)]))
+    said = warning_of(stage, capsys, ValueSizes.from_size_counts([(MIB, 600), (1000, 600_000)]))
     assert ("more room" in said, "etcdctl" in said) == (True, False)
 
 

@@ -11,7 +11,7 @@ from etcdmaint.defrag.runner import Sweep
 from etcdmaint.errors import PermissionDenied
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import CopySize
-from etcdmaint.health.room.pages import Packer, tightest_bytes
+from etcdmaint.health.room.pages import PagePacker, tightest_bytes
 from etcdmaint.storage.room import copy_size
 from etcdmaint.storage.room.copy_size import sample_copy
 from etcdmaint.storage.sampling.live_sample import LiveSample
@@ -71,7 +71,7 @@ def test_the_disk_must_hold_the_sampled_copy(volume, copy, defragmented, samples
 
 def test_history_of_mixed_sizes_does_not_make_the_copy_larger_than_the_file(monkeypatch):
     """Leases and Pods have a mean of 2.2 kB. Values that all had this size would take a page each."""
-    history = Packer()
+    history = PagePacker()
     sizes = random.Random(0).choices([500, 6500], [72, 28], k=20_000)
     history.add_all(sizes)
     live = SampledRange(b"0", 50_000, [KeyValue(b"/", b"", 1, 1, 1, 0)] * 100, [4500] * 100)

@@ -26,7 +26,7 @@ from tests.unit.defrag.pretended import (
 )
 from tests.unit.protection.rescues import FakeHistory, heal
 
-STACKED = Probes(found=(), api_server=True)
+STACKED = Probes(liveness_probes=(), api_server=True)
 OBJECT = {"metadata": {"generation": 1}}
 SCENES = {
     "an only member that is quicker than expected": {"takes": [2]},
@@ -35,7 +35,7 @@ SCENES = {
     "nothing can be checked": {"takes": [1] * 3, "tells": False, "probes": Probes()},
     "a probe allows less than the limit": {
         "takes": [1] * 3,
-        "probes": Probes(found=(Probe(owner="etcd"),)),
+        "probes": Probes(liveness_probes=(Probe(owner="etcd"),)),
         "max_turn": 999,
     },
     "NOSPACE is disarmed": {"takes": [1] * 3, "nospace": True},

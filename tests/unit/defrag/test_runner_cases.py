@@ -915,7 +915,7 @@ class TestOnResume:
 class TestAMemberThatRestartsInItsTurn:
     """It is asked once, whoever comes next."""
 
-    LIVENESS = Probes(found=(Probe(owner="Pod kube-system/etcd-m1"),))
+    LIVENESS = Probes(liveness_probes=(Probe(owner="Pod kube-system/etcd-m1"),))
 
     async def killed(self, world: World, after: float, kind: type[Process] = Process) -> RunResult:
         """A run in which member 1 is killed so many seconds after its turn began."""
@@ -988,7 +988,7 @@ class TestAMemberThatRestartsInItsTurn:
 
 
 class TestTheTimeThatATurnMayTake:
-    LIVENESS = Probes(found=(Probe(owner="Pod kube-system/etcd-m1", failures=2),))
+    LIVENESS = Probes(liveness_probes=(Probe(owner="Pod kube-system/etcd-m1", failures=2),))
 
     def run(self, liveness: Probes, **changes: Any) -> tuple[RunResult, Process]:
         world = World([1.0, 1.0])
@@ -1033,7 +1033,7 @@ class TestTheTimeThatATurnMayTake:
         kubeadm = Probe(owner="Pod kube-system/etcd-m1", failures=80)
         world = World([1.0])
         world.members[1].in_use, world.members[1].db_size = 3000 * MIB, 4000 * MIB
-        process = Process(world, "1", liveness=Probes(found=(kubeadm,), api_server=True))
+        process = Process(world, "1", liveness=Probes(liveness_probes=(kubeadm,), api_server=True))
         result = timeless(process.sweep().run())
         assert "LongTurn" in process.events
         assert "NotReady" not in result.state.message, "the turn took a second"

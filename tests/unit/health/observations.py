@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdmaint.etcd.types import Header, Member, MemberStatus
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from tests.unit.members import figures
 
 MIB = 1 << 20
@@ -32,17 +32,17 @@ def member(member_id: int, **changes: Any) -> Member:
     return replace(Member(member_id, f"m{member_id}", (), (url,)), **changes)
 
 
-def observation(**changes: Any) -> Observation:
+def observation(**changes: Any) -> ClusterStatus:
     """Three healthy voters, m1 leading."""
-    healthy = Observation(
+    healthy = ClusterStatus(
         members=(member(1), member(2), member(3)),
         statuses={i: status(i) for i in (1, 2, 3)},
-        leader_committed=1000,
+        committed_index=1000,
     )
     return replace(healthy, **changes)
 
 
-def with_status(member_id: int, **changes: Any) -> Observation:
+def with_status(member_id: int, **changes: Any) -> ClusterStatus:
     """… but one member says something else."""
     healthy = observation()
     return replace(healthy, statuses={**healthy.statuses, member_id: status(member_id, **changes)})

@@ -31,8 +31,10 @@ def survey(says=None, before=None, seconds=5, **metrics):
     return Survey(
         cluster_id=1,
         observation=observation(statuses=statuses),
-        latest=Scrape(NOW, {1: WELL, 2: replace(WELL, **metrics), 3: WELL}),
-        earlier=Scrape(NOW - seconds, {} if before is None else {2: replace(WELL, **before)}),
+        latest_scrape=Scrape(NOW, {1: WELL, 2: replace(WELL, **metrics), 3: WELL}),
+        earlier_scrape=Scrape(
+            NOW - seconds, {} if before is None else {2: replace(WELL, **before)}
+        ),
         data=Comparison(),
     )
 
@@ -46,7 +48,9 @@ def loaded(before=None, seconds=5, of_member=None, **load):
     now = {"db_size": 30 * MIB, "load": replace(calm, **load), **(of_member or {})}
     surveyed = survey(before=earlier, seconds=seconds, **now)
     others = dict.fromkeys((1, 3), replace(WELL, db_size=30 * MIB, load=calm))
-    return replace(surveyed, latest=Scrape(NOW, {**surveyed.latest.members, **others}))
+    return replace(
+        surveyed, latest_scrape=Scrape(NOW, {**surveyed.latest_scrape.members, **others})
+    )
 
 
 def timed(*milliseconds, round_trip=1, usual_trip=0):

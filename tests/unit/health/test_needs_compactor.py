@@ -8,6 +8,6 @@ from etcdmaint.health.compacted import CompactionEvidence, needs_compactor
 
 @pytest.mark.parametrize("urgent", [False, True])
 def test_a_long_retention_is_not_advised_to_set_an_interval(urgent):
-    seen = CompactionEvidence(revision=5, kept=5, since=0.0, head=900_000)
+    seen = CompactionEvidence(revision=5, oldest_readable_revision=5, since=0.0, head=900_000)
     check = CheckName.COMPACTION.failed("many revisions are kept", urgent=urgent)
     assert needs_compactor(seen, [check], api_server=False) is urgent

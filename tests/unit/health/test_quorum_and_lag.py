@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
-from etcdmaint.health.observation import START_LAG, judge, observe
+from etcdmaint.health.observation import START_LAG_ENTRIES, observe, require_healthy
 
 from .observations import member, status
 
@@ -19,7 +19,7 @@ async def objection(statuses, **options):
         statuses=AsyncMock(return_value=statuses),
     )
     try:
-        judge(await observe(cluster, timeout=5, also_down=None, **options))
+        require_healthy(await observe(cluster, timeout=5, also_down=None, **options))
     except ClusterNotHealthy as error:
         return error.reason
     return None
@@ -33,7 +33,9 @@ async def test_a_majority_is_more_than_half_of_the_voters(voters, majority):
         assert await objection(statuses, accept_down=[f"m{i}" for i in ids]) == reason
 
 
-@pytest.mark.parametrize(("behind", "reason"), [(START_LAG, None), (START_LAG + 1, "RaftLag")])
+@pytest.mark.parametrize(
+    ("behind", "reason"), [(START_LAG_ENTRIES, None), (START_LAG_ENTRIES + 1, "RaftLag")]
+)
 async def test_a_follower_that_receives_no_entries_lags(behind, reason):
     """It has applied all that it knows to be committed."""
     indexes = {1: 5000, 2: 5000, 3: 5000 - behind}

@@ -149,7 +149,11 @@ def test_an_environment_file_is_read_as_people_save_it(host, encoding):
     )
     host.path("/etc/etcd.env").write_bytes(text.encode(encoding))
     place = known_place("kubespray", host.root)
-    assert (place.cluster.quota, place.key.name, place.cluster.probes.found) == (5, "b", ())
+    assert (place.cluster.quota, place.key.name, place.cluster.probes.liveness_probes) == (
+        5,
+        "b",
+        (),
+    )
 
 
 def test_k3s_is_found_by_its_configuration_and_drop_in_files(host):

@@ -21,7 +21,7 @@ from etcdmaint.handlers.protection import ended_brakes as _ended_brakes
 from etcdmaint.handlers.runtime.authority import Deferral
 from etcdmaint.health.check_result import Check, CheckName, CheckResult
 from etcdmaint.health.measurement import measurement_of
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.survey import Survey
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.protection.brakes.flood import Flood, Source
@@ -143,11 +143,11 @@ def loses_members(count, *, is_full=False):
     def happens(it):
         error = MemberUnreachable("no answer")
         answers = {n: looks.status(n) for n in range(1, 4 - count)}
-        seen = Observation(
+        seen = ClusterStatus(
             members=looks.MEMBERS, statuses=dict.fromkeys((1, 2, 3), error) | answers
         )
         survey = Survey(cluster_id=9, observation=seen, read_error=error if count > 1 else None)
-        found = it.etcd.measurement = measurement_of(survey, of_same_metrics=())
+        found = it.etcd.measurement = measurement_of(survey, reusable_checks=())
         # These members differ in quota and release.
         found.checks = tuple(each for each in found.checks if not each.name.startswith("Same"))
         found.alarms = frozenset([AlarmKind.NOSPACE] * is_full)

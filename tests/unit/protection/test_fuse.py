@@ -79,7 +79,7 @@ def test_early_compaction_leaves_room_for_a_copy_unless_that_is_lost(
 ):
     on_volume(scene, 8192)
     with_log(scene, held)
-    monkeypatch.setattr(Contents, "latest", ValueSizes.of([(MIB, 1600)]))
+    monkeypatch.setattr(Contents, "latest", ValueSizes.from_size_counts([(MIB, 1600)]))
     assert timeless(scene.grow(replace(BOTH, rescue=False))) == reason
 
 
@@ -441,7 +441,7 @@ def test_a_writer_of_the_smaller_part_is_not_named(scene):
 def test_a_hold_makes_up_for_a_regular_round_and_costs_no_other(scene, pause, needs_room, makes_up):
     on_volume(scene, 8192)
     with_log(scene, 5200)
-    scene.values = ValueSizes.of([(MIB, 300)])
+    scene.values = ValueSizes.from_size_counts([(MIB, 300)])
     allowed = Protection(Retention(75, 10, 300, needs_room))
 
     async def main():
@@ -466,7 +466,7 @@ def test_a_hold_lasts_while_no_step_has_room(scene, is_new):
 
     async def main():
         assert await scene.grow(BOTH) == "NoDiskSpace"
-        scene.values = ValueSizes.of([(QUOTA // 4, 2)])
+        scene.values = ValueSizes.from_size_counts([(QUOTA // 4, 2)])
         if is_new:
             scene.protector = None
         reasons = []

@@ -57,22 +57,22 @@ class Samples:
 def test_a_steady_writer_is_described_as_it_is():
     samples = Samples()
     writer = samples.take(100, 100_000, times=60)
-    assert (writer.entry, writer.rate, writer.logged_for_a_byte) == (100_000, 2 * MB, 1)
-    assert (writer.recent, samples.writes.is_watched) == (310 * MB, True)
+    assert (writer.entry_bytes, writer.rate, writer.logged_per_stored_byte) == (100_000, 2 * MB, 1)
+    assert (writer.recent_bytes, samples.writes.is_watched) == (310 * MB, True)
 
 
 @pytest.mark.parametrize("how", [{"member": 2}, {"obscured": True, "write_rate": 20 * MB}])
 def test_a_stall_does_not_make_the_few_revisions_look_huge(how):
     samples = Samples()
     samples.take(1000, 100_000, times=5)
-    assert samples.take(1, 600, **how).entry == 100_000
+    assert samples.take(1, 600, **how).entry_bytes == 100_000
 
 
 def test_heartbeats_in_a_pause_do_not_hide_large_entries():
     samples = Samples()
     samples.take(100, MB, times=5)
     writer = samples.take(50, 600, times=100)
-    assert writer.entry == pytest.approx(MB, rel=0.05)
+    assert writer.entry_bytes == pytest.approx(MB, rel=0.05)
     assert writer.rate == pytest.approx(20 * MB, rel=0.05)
 
 
@@ -80,37 +80,37 @@ def test_heartbeats_in_a_pause_do_not_hide_large_entries():
 def test_a_writer_that_changes_its_size_is_judged_by_the_new_one(first, then):
     samples = Samples()
     samples.take(100 * MB // first, first, times=3)
-    assert samples.take(100 * MB // then, then, times=2).entry == pytest.approx(then)
+    assert samples.take(100 * MB // then, then, times=2).entry_bytes == pytest.approx(then)
 
 
 def test_one_large_write_is_no_writer_of_large_entries():
     samples = Samples()
     samples.take(10_000, 1000, times=20)
     samples.take(times=20)
-    assert samples.take(1, MB).entry < 20_000
+    assert samples.take(1, MB).entry_bytes < 20_000
 
 
 @pytest.mark.parametrize("has_metrics", [False, True])
 def test_failed_transactions_are_logged_too(has_metrics):
     writer = Samples(has_metrics=has_metrics).take(10, MB, failed=40, failed_size=MB, times=20)
-    assert (writer.entry, writer.logged_for_a_byte) == (MB, pytest.approx(5))
+    assert (writer.entry_bytes, writer.logged_per_stored_byte) == (MB, pytest.approx(5))
 
 
 def test_metrics_show_failed_transactions_that_are_larger_than_the_others():
     writer = Samples(has_metrics=True).take(1000, 1000, failed=1000, failed_size=99_000, times=9)
-    assert (writer.entry, writer.logged_for_a_byte) == (50_000, pytest.approx(100))
+    assert (writer.entry_bytes, writer.logged_per_stored_byte) == (50_000, pytest.approx(100))
 
 
 def test_metrics_show_that_entries_without_a_revision_are_small():
     writer = Samples(has_metrics=True).take(10, MB, failed=40, failed_size=100, times=20)
-    assert writer.logged_for_a_byte == pytest.approx(1, rel=0.01)
+    assert writer.logged_per_stored_byte == pytest.approx(1, rel=0.01)
 
 
 def test_the_writer_that_has_filled_etcd_is_remembered_while_it_is_refused():
     samples = Samples(has_metrics=True)
     samples.take(100, MB, times=5)
     full = samples.take(100, MB, failed=5000, failed_size=50, errors=("NOSPACE",))
-    assert (full.entry, full.logged_for_a_byte) == (MB, 1)
+    assert (full.entry_bytes, full.logged_per_stored_byte) == (MB, 1)
     assert samples.take(failed=500, failed_size=MB, errors=("NOSPACE",), times=100) == full
 
 

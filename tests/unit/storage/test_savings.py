@@ -20,7 +20,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.transformer import Identity, Transformer
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import ValueSizes
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.rollout.rewrite.batch_plan import BatchForecast
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.savings import MIN_SIZES, Estimator, Fill, ResourceEstimate, forecast_file
@@ -130,14 +130,14 @@ def test_a_quantile_is_the_least_size_that_so_many_do_not_exceed(
     [(100, 180), (1700, 2048), (2000, 4096), (3900, 4096), (9000, 10240), (200_000, 200_704)],
 )
 def test_a_leaf_takes_two_items_at_least_and_is_filled_to_nine_tenths(size: int, each: int) -> None:
-    packer = Packer()
+    packer = PagePacker()
     for _ in range(1000):
         packer.add(size)
     assert packer.bytes / 1000 == pytest.approx(each, rel=0.01)
 
 
 def test_nothing_takes_nothing() -> None:
-    assert Packer().bytes == 0
+    assert PagePacker().bytes == 0
 
 
 GIB = 1 << 30

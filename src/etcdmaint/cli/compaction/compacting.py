@@ -154,7 +154,7 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> list[Memb
     Return those whose file has reached its quota. Warns of one that does not answer, or streams a snapshot.
     """
     from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
-    from etcdmaint.health.backups import BackupState, backup_of
+    from etcdmaint.health.backups import BackupState, backup_state
 
     full: list[Member] = []
 
@@ -167,7 +167,7 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> list[Memb
             print_note(f"warning: etcd member {member} may not have freed the pages yet: {error}")
             return
         metrics = await cluster.metrics(member.id, timeout)
-        if backup_of(metrics) is BackupState.YES:
+        if backup_state(metrics) is BackupState.YES:
             print_note(f"warning: etcd member {member} frees no page while its snapshot is read")
         if metrics and 0 < (metrics.quota or 0) <= (metrics.db_size or 0):
             full.append(member)

@@ -20,8 +20,8 @@ from etcdmaint.defrag.members import member_sizes
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.target import Target
-from etcdmaint.health.backups import BackupState, backup_of
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.backups import BackupState, backup_state
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction, largest_copy
 from etcdmaint.health.room.members import known_disks, read_members
 from etcdmaint.protection.rescue.live_data import LiveData
@@ -89,7 +89,7 @@ class DiskCheck:
                 copied = disk.status.db_size_in_use
                 live = largest_copy(copied)
                 if values is not None:
-                    snapshot = backup_of(disk.metrics) is not BackupState.NO
+                    snapshot = backup_state(disk.metrics) is not BackupState.NO
                     live = self._defragmented_bytes
                     copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
                 sizes = replace(
@@ -121,9 +121,9 @@ class DiskCheck:
             "--quota-backend-bytes or delete objects, and run this command again"
         )
 
-    async def _survey(self, cluster: ClusterClient) -> Observation:
+    async def _survey(self, cluster: ClusterClient) -> ClusterStatus:
         if not (self._target.has_volume_size or self._target.measure_disk):
-            return Observation(members=(), statuses={})
+            return ClusterStatus(members=(), statuses={})
         return await read_members(cluster, self._timeout)
 
     async def live_values(self, cluster: ClusterClient) -> ValueSizes | None:

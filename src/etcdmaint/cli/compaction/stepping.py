@@ -131,12 +131,12 @@ async def compact_after(
 
 def _way_to_room(connection: ConnectionOptions, interval: float, usage: QuotaUsage) -> str:
     """Return what to do if no step of a purge's or a rewrite's compaction fits."""
-    if usage.disk:
-        return f"First {usage.enlarge}. Then run this command again."
+    if usage.limiting_disk_text:
+        return f"First {usage.enlarge_advice}. Then run this command again."
     defrag = f"etcdmaint defrag --all {connection.flags}".strip()
     return (
         f"Run `{defrag}`. If that is not enough, run `{rescue_command(connection, interval)}`, or "
-        f"{usage.enlarge}. Then run this command again."
+        f"{usage.enlarge_advice}. Then run this command again."
     )
 
 
@@ -225,8 +225,8 @@ async def obstacle_to_compact(
         return ""
     if verdict.limit is RoomLimit.SNAPSHOT:
         way_out = "run it again when the backup has ended"
-    elif store.last.disk:
-        way_out = store.last.enlarge
+    elif store.last.limiting_disk_text:
+        way_out = store.last.enlarge_advice
     else:
         way_out = f"run `{rescue_command(connection, interval)}`, which also defragments"
     return f"The next command may refuse, because {verdict.reason}. If it does, {way_out}."
@@ -301,14 +301,14 @@ class StepsBeforeRound:
 
     @property
     def _limit(self) -> str:
-        return "the disk" if self._store.last.disk else "the quota"
+        return "the disk" if self._store.last.limiting_disk_text else "the quota"
 
     def _no_room(self, reason: str) -> CompactionRefused:
-        if (usage := self._store.last).disk:
+        if (usage := self._store.last).limiting_disk_text:
             return CompactionRefused(
                 NoDiskSpace.reason,
-                f"a compaction may fill the disk, because {reason}. {usage.shortage}. "
-                f"First {usage.enlarge}. Then run this command again.",
+                f"a compaction may fill the disk, because {reason}. {usage.shortage_text}. "
+                f"First {usage.enlarge_advice}. Then run this command again.",
             )
         return CompactionRefused(
             NO_ROOM,
@@ -431,7 +431,9 @@ class _Store:
 
     async def _values(self) -> ValueSizes:
         """Return the live values. They are counted if a disk is at stake: a sample can miss large ones."""
-        counted = await self._disks.live_values(self._cluster) if self.last.disk else None
+        counted = (
+            await self._disks.live_values(self._cluster) if self.last.limiting_disk_text else None
+        )
         return counted or await self.sampler.read(self._cluster, self._keyspace)
 
     async def wait_for_snapshot(self) -> None:
@@ -527,4 +529,4 @@ class _HurriedStore(_Store):
         # etcd compacts in the order of the file and reuses the freed pages, so the copies of values far apart
         # do not add up. `densest` is the most bytes that are copied before pages are reused.
         is_spread = 0 < densest < copied_by_compaction(values, math.inf)
-        return ValueSizes.of([(densest, 1)]) if is_spread else values
+        return ValueSizes.from_size_counts([(densest, 1)]) if is_spread else values

@@ -20,13 +20,13 @@ async def require_room(cluster: ClusterClient, quota: int | None, count: FrameCo
 
     `quota` is for members that do not report theirs.
     """
-    from etcdmaint.health.room.fit import can_hold
+    from etcdmaint.health.room.fit import keeps_headroom
     from etcdmaint.storage.room.quota_usage import measured_usage
 
     if not count.growth:
         return
     usage = await measured_usage(cluster, quota)
-    if not can_hold(usage, count.file_growth):
+    if not keeps_headroom(usage, count.file_growth):
         raise click.ClickException(
             f"a member of etcd would then use {usage.share(count.file_growth):.0%} of its quota, so the "
             "gateways are not stopped. First raise --quota-backend-bytes, or delete objects and run "

@@ -32,7 +32,7 @@ from etcdmaint.defrag.record import (
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import LockHeld, PermissionDenied
 from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE
-from etcdmaint.health.consistency import DIFFERENCES
+from etcdmaint.health.consistency import DIFFERENCE_REASONS
 from etcdmaint.health.defragmenting import DEFRAGMENTING
 from etcdmaint.quantities import format_part_of_whole, format_size
 
@@ -241,7 +241,9 @@ def _describe_trouble(result: RunResult, *, waited: bool) -> str:
     advice = by_ending.get(ending) or advice_for(state.reason) or next_step(state.reason)
     if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
         advice = f"{advice}; {next_step(state.reason)}"
-    elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):
+    elif state.reason in DIFFERENCE_REASONS or (
+        state.reason in _LASTING and ending is Ending.DEFERRED
+    ):
         # The members' data or clusters differ, or the fault lasts. So do not advise --wait.
         advice = next_step(state.reason)
     elif state.reason == PermissionDenied.reason:

@@ -127,7 +127,7 @@ class TerminalRun:
         if self._connection.place is not None:
             return self._connection.host_probes
         local_probes = read_probes([url for each in cluster.members for url in each.client_urls])
-        if local_probes.found is not None or self._connection.object_name is None:
+        if local_probes.liveness_probes is not None or self._connection.object_name is None:
             return local_probes
         from etcdmaint.errors import KubeError
         from etcdmaint.kube.targets.probes import read_member_probes

@@ -14,7 +14,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.diagnosis.summary import ClusterSummary, read_summary
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
-from etcdmaint.health.room.quota import NEARLY_FULL, has_room
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
 from etcdmaint.quantities import format_part_of_whole
 
 if TYPE_CHECKING:
@@ -81,7 +81,9 @@ class ClusterReport(ClusterSummary, CommandResult):
         if AlarmKind.CORRUPT in armed:
             return f"etcd has found that a member's data differs (CORRUPT).\n{_DIAGNOSE}"
         if AlarmKind.NOSPACE in armed:
-            all_have_room = all(has_room(member.db_size, member.quota) for member in self.members)
+            all_have_room = all(
+                is_well_below_quota(member.db_size, member.quota) for member in self.members
+            )
             return STILL_ARMED if all_have_room else FULL
         if not_answering := [
             each.name for each in self.members if each.error and not each.defragmenting
@@ -93,7 +95,7 @@ class ClusterReport(ClusterSummary, CommandResult):
             state = "No member that answers is the leader, and reads fail. " if leaderless else ""
             return f"{state}{part} no status: {', '.join(not_answering)}.\n{_DIAGNOSE}"
         fullest = max(self.members, key=lambda each: each.usage, default=None)
-        if fullest and fullest.usage > NEARLY_FULL:
+        if fullest and fullest.usage > NEARLY_FULL_SHARE:
             is_mostly_free = (fullest.reclaimable or 0) > (fullest.db_size_in_use or 0)
             return (
                 f"etcd is nearly full: {fullest.name} has {int(100 * fullest.usage)} % of its quota, "

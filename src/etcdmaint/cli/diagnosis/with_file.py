@@ -12,7 +12,7 @@ from etcdmaint.diagnosis.analysis.quotas import files_of, shared_quota
 from etcdmaint.diagnosis.facts import Facts, State
 from etcdmaint.diagnosis.findings.files import of_wrong_owner
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.room.quota import has_room
+from etcdmaint.health.room.quota import is_well_below_quota
 
 
 def with_file(live: Diagnosis, live_facts: Facts, file: Facts) -> tuple[Diagnosis, Facts]:
@@ -72,7 +72,7 @@ def _explains_outage(file: Facts, live_facts: Facts) -> bool:
     """
     if AlarmKind.NOSPACE not in file.alarms or (file.file and file.file.is_removed):
         return False
-    if not all(has_room(each.db_size, each.quota) for each in file.measured):
+    if not all(is_well_below_quota(each.db_size, each.quota) for each in file.measured):
         return True
     is_served = bool(live_facts.measured and live_facts.majority)
     return bool(file.installer and file.installer.server) and not is_served

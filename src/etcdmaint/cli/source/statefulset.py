@@ -63,7 +63,7 @@ class EtcdInPods:
         shortest_probes = (probes_of(pod.obj).shortest for pod in self.statefulset.pods)
         # A tcpSocket probe (`connects_only`) passes even while etcd is blocked.
         return min(
-            (each.budget for each in shortest_probes if each and not each.connects_only),
+            (each.tolerated_seconds for each in shortest_probes if each and not each.connects_only),
             default=None,
         )
 
@@ -105,8 +105,10 @@ class EtcdInPods:
         objects = [pod.obj for pod in pods]
         with suppress(errors.KubeError):
             objects = [await self.tunnels.pod(pod.name) or pod.obj for pod in pods]
-        pod_probes = tuple(probe for each in objects for probe in probes_of(each).found or ())
-        return Probes(found=pod_probes if pods else None)
+        pod_probes = tuple(
+            probe for each in objects for probe in probes_of(each).liveness_probes or ()
+        )
+        return Probes(liveness_probes=pod_probes if pods else None)
 
     async def restarting(
         self, skip: Collection[str] = (), *, unready: bool = False

@@ -8,7 +8,7 @@ The rounds of `protect`, `compact` and its advice, purges, migrations, early com
 leave out what is costly to measure: if all fits without it, the measurement is not needed. All sizes are in
 bytes.
 
-The `Backlog` is the history to compact: the `wanted` oldest of the `kept` revisions. `ValueSizes.classes` are
+The `Backlog` is the history to compact: the `wanted` oldest of the `kept` revisions. `ValueSizes.size_counts` are
 pairs of a value's size and the number of such values. A *step* compacts only the oldest revisions.
 
 An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near. A
@@ -24,7 +24,7 @@ from enum import Enum, auto
 from typing import Final
 
 from etcdmaint.compaction.steps.step_size import ANY_BULK, Backlog
-from etcdmaint.health.backups import BackupState, backup_of
+from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction
 from etcdmaint.health.room.members import MemberDisk
 from etcdmaint.quantities import format_size
@@ -112,10 +112,10 @@ def _fitting(room: CompactionRoom, backlog: Backlog) -> int:
         return backlog.wanted
     # A step also copies old revisions that only a later step deletes, and `values` has only live ones. So add
     # the old bytes as values of the largest plausible size: that of a mean revision, or of the largest class.
-    old_bytes = max(0, (room.in_use or 0) - values.bytes)
+    old_bytes = max(0, (room.in_use or 0) - values.total_bytes)
     mean_revision_bytes = min(old_bytes // backlog.kept, _LARGEST_VALUE)
-    size = max([1, mean_revision_bytes, *(size for size, _ in values.classes)])
-    values = ValueSizes.of([*values.classes, (size, old_bytes / size)])
+    size = max([1, mean_revision_bytes, *(size for size, _ in values.size_counts)])
+    values = ValueSizes.from_size_counts([*values.size_counts, (size, old_bytes / size)])
     step = backlog.fitting(values, room.step_share * room.free)
     # If the step's share fits no revision, one revision may take all the room.
     return step or min(1, backlog.fitting(values, room.free))
@@ -127,9 +127,9 @@ def _shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:
     copied = disk.status.db_size_in_use
     if values is not None:
         # Unless a backup is ruled out, no copy can reuse the pages of an earlier one.
-        snapshot = backup_of(disk.metrics) is not BackupState.NO
+        snapshot = backup_state(disk.metrics) is not BackupState.NO
         copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
-    if (need := disk.copy_of(copied)) <= disk.free:
+    if (need := disk.space_for_copy(copied)) <= disk.free:
         return ""
     remedy = "Enlarge the volume, or delete large objects"
     if disk.leftovers:

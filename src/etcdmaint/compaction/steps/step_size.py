@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, deletable, purge_reserve
+from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, deletable_revisions, purge_reserve
 
 ANY_BULK: Final = 1 << 32
 """More keys than a store holds."""
@@ -52,7 +52,7 @@ class Backlog:
 
     def fitting(self, values: ValueSizes, free: float) -> int:
         """Return how many wanted revisions can be compacted, if copies of `values` may take `free` bytes."""
-        fitting_keys = deletable(values, free, self.keys, snapshot=self.snapshot)
+        fitting_keys = deletable_revisions(values, free, self.keys, snapshot=self.snapshot)
         return (
             self.wanted
             if fitting_keys == self.keys
@@ -66,8 +66,8 @@ def first_reserve(usage: QuotaUsage) -> int:
     That is at most half of what is left. Like a purge, a compaction leads to a smaller file, so it may use a
     part of the usual reserve.
     """
-    # `usage.spare` is by how many bytes the file is below the quota.
-    return min(purge_reserve(usage), max(0, usage.spare) // 2)
+    # `usage.bytes_below_quota` is by how many bytes the file is below the quota.
+    return min(purge_reserve(usage), max(0, usage.bytes_below_quota) // 2)
 
 
 def keys_per_revision(live: int, puts: int, head: int) -> float:

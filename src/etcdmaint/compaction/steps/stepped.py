@@ -54,11 +54,11 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter, voter_clients
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.backups import (
-    HELD_SHARE,
+    UNFREED_QUOTA_SHARE,
     BackupState,
     Commit,
     ask_for_backups,
-    backup_of_any,
+    combined_backup_state,
 )
 from etcdmaint.health.room.fit import (
     QuotaUsage,
@@ -77,7 +77,7 @@ _BACKUP_WAIT_SECONDS: Final = 300.0
 def needs_no_steps(usage: QuotaUsage) -> bool:
     """Return whether the quota has room for a copy of all that is in use, so that any compaction fits."""
     return decide_room(
-        CompactionRoom(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)
+        CompactionRoom(free=usage.bytes_below_quota - purge_reserve(usage), in_use=usage.in_use)
     ).is_all
 
 
@@ -93,7 +93,8 @@ class NoStepFits(ClusterNotHealthy):
 
     def __init__(self, usage: QuotaUsage) -> None:
         super().__init__(
-            "NoRoom", f"etcd has no room for the pages that a compaction copies. {usage.shortage}."
+            "NoRoom",
+            f"etcd has no room for the pages that a compaction copies. {usage.shortage_text}.",
         )
 
 
@@ -182,7 +183,7 @@ class SteppedCompaction:
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
                 if verdict.limit is RoomLimit.SNAPSHOT:
-                    await self._wait_for_snapshot(voters, self._usage.spare)
+                    await self._wait_for_snapshot(voters, self._usage.bytes_below_quota)
                 elif verdict.revisions:
                     await self._take_step(voters, history, verdict.revisions)
                 else:
@@ -212,12 +213,12 @@ class SteppedCompaction:
         if history.revision < self._revision or self._is_done(history) or needs_no_steps(usage):
             return None
         voters = await self._answering_voters()
-        room = _room(usage, usage.spare - first_reserve(usage), None)
+        room = _room(usage, usage.bytes_below_quota - first_reserve(usage), None)
         backlog = await self._backlog(history, usage, voters, BackupState.UNKNOWN)
         if (slow := slow_steps(room, backlog)) is None:
             return None
         backups = await ask_for_backups(self._cluster, voters, self._commit)
-        if backup_of_any(backups.values()) is not BackupState.UNKNOWN:
+        if combined_backup_state(backups.values()) is not BackupState.UNKNOWN:
             return None
         unverified = [each for each in backups if backups[each] is BackupState.UNKNOWN] or voters
         member = next(each for each in self._cluster.members if each.id in unverified)
@@ -301,9 +302,9 @@ class SteppedCompaction:
         if needs_no_steps(usage):
             return RoomVerdict(wanted)
         self._reserve = self._reserve or first_reserve(usage)
-        free = usage.spare - self._reserve
+        free = usage.bytes_below_quota - self._reserve
         backups = await self._backups(voters, None if is_preview else self._commit)
-        backup = backup_of_any(backups.values())
+        backup = combined_backup_state(backups.values())
         backlog = await self._backlog(history, usage, voters, backup)
         member = next(iter(voters.values()))
         room = replace(
@@ -322,7 +323,7 @@ class SteppedCompaction:
             self._neighbors = await self._store.read_beside(self.compacted, self._revision, deleted)
             # Large values stop counting once the steps have passed them, which only a new scan shows.
             # Other clients use up the room meanwhile, so the steps get at least as much time first.
-            cost = max(_FEW_STEPS, usage.values.bytes // _BYTES_SCANNED_IN_A_STEP)
+            cost = max(_FEW_STEPS, usage.values.total_bytes // _BYTES_SCANNED_IN_A_STEP)
             # `cost` is a scan's time in steps. For example, at a cost of 10, scans come after 0, 10, 30 and 70
             # steps.
             self._next_scan_step = 2 * self.steps + cost
@@ -334,7 +335,9 @@ class SteppedCompaction:
         if not verdict.revisions:
             # A purge may have left only the smallest reserve. Go down to that only for a step that takes all:
             # further steps would take the rest of the room from other clients.
-            last_room = replace(room, free=usage.spare - purge_reserve(usage, last_resort=True))
+            last_room = replace(
+                room, free=usage.bytes_below_quota - purge_reserve(usage, last_resort=True)
+            )
             if (whole := await self._decide_step(member, last_room, backlog)).is_all:
                 return whole
             if may_scan and await self._bulk_deletion_fits(member, free, backlog):
@@ -366,7 +369,7 @@ class SteppedCompaction:
         added = usage.in_use - self._in_use_before_steps if self.steps else 0
         # A step fits, and the steps so far have added little to the bytes in use, so their pages are being
         # freed.
-        if verdict.revisions and added <= HELD_SHARE * usage.quota:
+        if verdict.revisions and added <= UNFREED_QUOTA_SHARE * usage.quota:
             return False
         if self._read_awaited_until is None:
             self._read_awaited_until = asyncio.get_running_loop().time() + _BACKUP_WAIT_SECONDS
@@ -406,7 +409,7 @@ class SteppedCompaction:
         """Wait for a backup for a limited time. Return False if the time has run out."""
         try:
             async with asyncio.timeout(_BACKUP_WAIT_SECONDS):
-                await self._wait_for_snapshot(voters, self._usage.spare)
+                await self._wait_for_snapshot(voters, self._usage.bytes_below_quota)
         except TimeoutError:
             return False
         return True
@@ -425,7 +428,7 @@ class SteppedCompaction:
             is_read = BackupState.YES in answers or (
                 self._is_read_awaited and BackupState.UNKNOWN in answers
             )
-            if not is_read or (await self._store.usage()).spare > spare:
+            if not is_read or (await self._store.usage()).bytes_below_quota > spare:
                 return
 
     async def _bulk_deletion_fits(self, member: MemberClient, free: int, backlog: Backlog) -> bool:

@@ -26,8 +26,8 @@ from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver
 from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, UnsafeEtcdVersion
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer
-from etcdmaint.health.observation import judge
+from etcdmaint.health.consistency import RECOUNT_AFTER_SECONDS, MembersDiffer
+from etcdmaint.health.observation import require_healthy
 from etcdmaint.health.versions import find_hazards, refused_releases
 
 
@@ -44,7 +44,7 @@ async def healthy(context: CheckContext) -> RunCheckResult:
     """Ask every member, and wait unless the cluster is healthy. Sets `context.seen`."""
     try:
         context.seen = await context.view.observe(patient=True)
-        judge(context.seen, desired=context.view.target.desired_members)
+        require_healthy(context.seen, desired=context.view.target.desired_members)
     except ClusterNotHealthy as error:
         return wait(error)
     return GO
@@ -59,7 +59,7 @@ async def same_data(context: CheckContext) -> RunCheckResult:
     began = context.deps.clock.monotonic()
     try:
         await context.view.compare(
-            context.seen, thorough=began - context.view.counted_at > RECOUNT_AFTER
+            context.seen, thorough=began - context.view.counted_at > RECOUNT_AFTER_SECONDS
         )
     except MembersDiffer as error:
         return wait(error)

@@ -23,7 +23,7 @@ from etcdmaint.defrag.member.control_plane import ControlPlaneFinder
 from etcdmaint.defrag.member.leadership import Leadership
 from etcdmaint.defrag.member.turns import Turns
 from etcdmaint.defrag.record import MemberRow
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.fit import CopySize
 
 _Context = TypeVar("_Context")
@@ -34,7 +34,7 @@ Checks = tuple[Check[_Context], ...]
 class CheckContext:
     """The context for checks of the whole cluster. `seen` has the members' answers in the last health check."""
 
-    seen: Observation
+    seen: ClusterStatus
 
     def __init__(self, lock: RunLock) -> None:
         self.deps = lock.deps
@@ -44,7 +44,7 @@ class CheckContext:
         self.settled = 0
         """How many members were defragmented when the voters were last seen to have caught up."""
 
-    async def require(self, checks: Checks[CheckContext]) -> Observation:
+    async def require(self, checks: Checks[CheckContext]) -> ClusterStatus:
         """Run the checks, and return the members' answers. Raises the error that defers or ends the run."""
         (await run_checks(checks, self)).enforce()
         return self.seen
@@ -106,7 +106,7 @@ class PendingCall(CheckContext):
     `timeout` is the call's, in seconds. `led` says whether the member was the leader when the call was decided.
     """
 
-    def __init__(self, lock: RunLock, seen: Observation, row: MemberRow, timeout: float) -> None:
+    def __init__(self, lock: RunLock, seen: ClusterStatus, row: MemberRow, timeout: float) -> None:
         super().__init__(lock)
         self.seen = seen
         self.row = row

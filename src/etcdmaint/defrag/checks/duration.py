@@ -76,7 +76,9 @@ def _note_unchecked(candidate: Candidate, budget: Budget) -> None:
     target = candidate.view.target
     seen = candidate.seen
     if tell_connection := candidate.deps.tell_connection:
-        tell_connection(any(each.found is None for each in candidate.turns.last_probes.values()))
+        tell_connection(
+            any(each.liveness_probes is None for each in candidate.turns.last_probes.values())
+        )
         # /metrics that are only late concern this run alone.
         notes = without_metrics(target, seen, sorted(candidate.view.late_pages.missed))
     else:
@@ -91,10 +93,14 @@ def _warn_of_blocked_member(candidate: Candidate, probes: Probes, budget: Budget
     name = candidate.row.name
     expected = candidate.expected
     shortest = probes.shortest
-    if budget.seconds is not None and shortest is not None and budget.seconds > shortest.budget:
+    if (
+        budget.seconds is not None
+        and shortest is not None
+        and budget.seconds > shortest.tolerated_seconds
+    ):
         text = (
             f"{budget.source} is longer than a liveness probe allows: "
-            f"the kubelet may restart {name} after {rough_duration(shortest.budget)}"
+            f"the kubelet may restart {name} after {rough_duration(shortest.tolerated_seconds)}"
         )
         candidate.record.note_once(RunNote(NoteReason.LIMIT_EXCEEDS_PROBE, text, budget.source))
     is_plan_of_rescue = candidate.deps.is_rescue and candidate.deps.request.dry_run

@@ -29,7 +29,7 @@ from etcdmaint.defrag.members import judge_member, member_sizes, why_leadership_
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.backups import BackupState, backup_of
+from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.room.disk import disk_of
 from etcdmaint.health.room.fit import largest_copy
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
@@ -267,7 +267,7 @@ async def _observe_transfer(
     """Sample the leases, and return the inputs for `quota.check_leader`."""
     transfer = await candidate.leadership.observe(candidate.seen, inputs.expected)
     if no_backup and transfer.leases:
-        return replace(transfer, leases=replace(transfer.leases, snapshots_seen=True))
+        return replace(transfer, leases=replace(transfer.leases, metrics_show_snapshots=True))
     return transfer
 
 
@@ -281,7 +281,8 @@ async def _decide_transfer(
     """
     deps = candidate.deps
     no_backup = (
-        backup_of(metrics, after_commit=_can_check_open_reads(candidate, inputs)) is BackupState.NO
+        backup_state(metrics, after_commit=_can_check_open_reads(candidate, inputs))
+        is BackupState.NO
     )
     why_stays = why_leadership_stays(
         deps.request.leader_transfer, candidate.seen, inputs.expected, no_backup=no_backup
@@ -293,7 +294,7 @@ async def _decide_transfer(
         and len(candidate.seen.voters) > 1
     ):
         leases = (await _observe_transfer(candidate, inputs, no_backup=no_backup)).leases
-        why_stays = why_stays if leases and leases.outlast(inputs.expected) else ""
+        why_stays = why_stays if leases and leases.all_outlast_block(inputs.expected) else ""
     # No transfer if the leader stays, or its transfer has an outcome already. Nor in a dry run on a full etcd:
     # the plan of a rescue is made before history is dropped, so the room is not known yet.
     if (
@@ -308,7 +309,7 @@ async def _decide_transfer(
         transfer = await _observe_transfer(candidate, inputs, no_backup=no_backup)
         result = quota.check_leader(inputs, transfer)
         watch_seconds = min(
-            _WATCH_LEASES_SECONDS, transfer.leases.renewal_within if transfer.leases else 0
+            _WATCH_LEASES_SECONDS, transfer.leases.seconds_to_see_renewals if transfer.leases else 0
         )
         must_not_block = inputs.full or (inputs.of_policy and not inputs.dry_run)
         if (

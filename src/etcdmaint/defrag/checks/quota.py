@@ -29,8 +29,8 @@ from etcdmaint.defrag.cluster.inputs import MemberInputs, TransferInputs
 from etcdmaint.defrag.duration.turn_limit import RESERVE
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.health.leadership.leases import LeaseSample
-from etcdmaint.health.room.fit import QuotaUsage, file_room
-from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.health.room.fit import QuotaUsage, allowed_file_growth
+from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE
 from etcdmaint.quantities import format_size, rough_duration
 
 EXPIRING_KEYS: Final = "ExpiringKeys"
@@ -148,7 +148,7 @@ def _waiting_is_worse(inputs: MemberInputs, seconds: float) -> bool:
     defragmenting would more than double the space that it can use.
     """
     if inputs.full:
-        enough = inputs.sizes.db_size_in_use <= NEARLY_FULL * (inputs.sizes.quota or 0)
+        enough = inputs.sizes.db_size_in_use <= NEARLY_FULL_SHARE * (inputs.sizes.quota or 0)
         return inputs.due and enough
     # `RESERVE` is the safety factor on a predicted duration.
     turn_seconds = RESERVE * inputs.expected
@@ -171,27 +171,29 @@ def check_leader(inputs: MemberInputs, transfer: TransferInputs) -> RunCheckResu
     in_use = inputs.sizes.db_size_in_use + int(min(transfer.history, inputs.sizes.reclaimable))
     if leases and transfer.watched >= _WATCH_FILE and not inputs.full:
         # The write rate is now measured well enough to cap the estimated growth of the expiring keys.
-        leases = replace(leases, fastest=_KEY_GROWTH_FACTOR * inputs.write_rate)
+        leases = replace(leases, max_bytes_per_second=_KEY_GROWTH_FACTOR * inputs.write_rate)
     # Two things speak against a transfer: the keys that pile up after it do not fit, or, for a policy, the keys
-    # that the last transfer has delayed are still there (`are_prolonged`).
+    # that the last transfer has delayed are still there (`has_prolonged_keys`).
     if leases and quota and not leases.fit(in_use, quota):
         why = leases.describe_cost(in_use, quota)
         expire_in = float(leases.delay)
     elif (
         leases
         and inputs.of_policy
-        and leases.are_prolonged
+        and leases.has_prolonged_keys
         and not _keys_are_negligible(inputs, leases)
     ):
         why = (
-            f"leadership moved {rough_duration(max(1, leases.moved_ago or 0))} ago, which delayed the expiry "
+            f"leadership moved {rough_duration(max(1, leases.seconds_since_transfer or 0))} ago, which delayed the expiry "
             "of keys. Another transfer before they have expired would let them pile up"
         )
-        expire_in = max(0, leases.seconds_until_prolonged_expire - (leases.moved_ago or 0))
+        expire_in = max(
+            0, leases.seconds_until_prolonged_expire - (leases.seconds_since_transfer or 0)
+        )
     else:
         return RunCheckResult(Verdict.GO, move_leader=True)
     # A blocked leader renews no lease. It may stay only if no client would lose one during its turn.
-    if leases.outlast(transfer.blocked):
+    if leases.all_outlast_block(transfer.blocked):
         if transfer.may_stay:
             return RunCheckResult(Verdict.GO, EXPIRING_KEYS, f"leadership stays: {why}")
         why += f". To defragment this leader in place, set {inputs.fields.auto_transfer}"
@@ -199,7 +201,7 @@ def check_leader(inputs: MemberInputs, transfer: TransferInputs) -> RunCheckResu
         text = f"Keys may pile up after leadership has moved: {why}"
         warning = RunNote(NoteReason.KEYS_MAY_PILE_UP, text)
         return RunCheckResult(Verdict.GO, EXPIRING_KEYS, why, (warning,), move_leader=True)
-    watch_seconds = max(_WATCH_FILE, min(_WATCH_LEASES, leases.renewal_within))
+    watch_seconds = max(_WATCH_FILE, min(_WATCH_LEASES, leases.seconds_to_see_renewals))
     if transfer.watched < watch_seconds and not (inputs.dry_run or inputs.full):
         why = f"watching the file and the leases of {inputs.name}, to decide whether leadership may move"
         return wait(BoundedWait("WatchingLeader", why))
@@ -209,7 +211,7 @@ def check_leader(inputs: MemberInputs, transfer: TransferInputs) -> RunCheckResu
 def _keys_are_negligible(inputs: MemberInputs, leases: LeaseSample) -> bool:
     """Return whether the file is over 80 % of the quota, and a transfer adds less than 1 % in keys."""
     quota = inputs.sizes.quota or 0
-    return 100 * leases.growth < quota and inputs.sizes.db_size > NEARLY_FULL * quota
+    return 100 * leases.growth < quota and inputs.sizes.db_size > NEARLY_FULL_SHARE * quota
 
 
 def _skipping_fills_sooner(
@@ -222,7 +224,7 @@ def _skipping_fills_sooner(
     if not quota:
         return inputs.full
     # A file this close to its quota can be filled by the pages that any compaction copies.
-    in_reserve = file_room(QuotaUsage(in_use, quota, quota - file_size)) < 0
+    in_reserve = allowed_file_growth(QuotaUsage(in_use, quota, quota - file_size)) < 0
     if in_reserve and leases.growth < inputs.sizes.reclaimable:
         return True
     if in_use > HEADROOM_LIMIT * quota:
@@ -233,4 +235,7 @@ def _skipping_fills_sooner(
     # What makes the file grow goes on after a transfer too, which gains only the free pages. So move if the
     # file would be full while the keys are delayed, and those that pile up until then fit into these pages.
     full_in = transfer.file_full_in
-    return full_in < leases.delay and full_in * leases.inflow < inputs.sizes.reclaimable
+    return (
+        full_in < leases.delay
+        and full_in * leases.growth_bytes_per_second < inputs.sizes.reclaimable
+    )

@@ -7,13 +7,13 @@ from collections.abc import Collection, Iterator
 from etcdmaint.defrag.copy_room import unknown_disks
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.etcd.target import Target
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 PROBES_UNKNOWN = "The time that liveness probes allow is not known"
 
 
 def unchecked(
-    target: Target, observation: Observation, blind: Collection[int], *, lacks_limit: bool
+    target: Target, observation: ClusterStatus, blind: Collection[int], *, lacks_limit: bool
 ) -> Iterator[RunNote]:
     """Yield what is not checked, and the setting that would enable it.
 
@@ -31,7 +31,7 @@ def unchecked(
 
 
 def without_metrics(
-    target: Target, observation: Observation, member_ids: Collection[int]
+    target: Target, observation: ClusterStatus, member_ids: Collection[int]
 ) -> Iterator[RunNote]:
     """Yield what is not checked if the /metrics of one of these members could not be read."""
     if names := [observation.name(i) for i in member_ids if observation.metrics.get(i) is None]:

@@ -10,7 +10,7 @@ from typing import Final
 
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.etcd.transport.cluster_memory import ReadableMetrics
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 # With the usual timeout of 2 s, these tries take about a minute.
 _MAX_TRIES: Final = 5
@@ -27,7 +27,7 @@ class MetricsRetries:
         self._deps = deps
         self._tries = 0
 
-    def awaited(self, observation: Observation, readable: ReadableMetrics) -> list[int]:
+    def awaited(self, observation: ClusterStatus, readable: ReadableMetrics) -> list[int]:
         """Return the members whose /metrics must be tried again, and count that try.
 
         After the last try, they are removed from `readable`, and the run goes on without their metrics.

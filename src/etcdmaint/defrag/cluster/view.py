@@ -28,7 +28,12 @@ from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.calls import RpcObserver
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.health.consistency import require_same_data
-from etcdmaint.health.observation import SETTLED_LAG, Observation, judge, observe
+from etcdmaint.health.observation import (
+    SETTLED_LAG_ENTRIES,
+    ClusterStatus,
+    observe,
+    require_healthy,
+)
 
 PAUSED = "Paused"
 """The reason of a run that an annotation has paused."""
@@ -132,7 +137,7 @@ class ClusterView(ClusterConnection):
 
     A health check calls `reach`, `observe` and `compare`, and `note_passed` if all is well. From `reach` until
     then, the view is `refused` and `outdated`. `load` measures the writes from the checks that pass, and
-    `late_pages` tracks the members whose /metrics have timed out.
+    `slow_metrics_timeouts` tracks the members whose /metrics have timed out.
     """
 
     def __init__(
@@ -153,11 +158,11 @@ class ClusterView(ClusterConnection):
         """By member ID: the longest timeout computed for its turn so far. The deadline grows with these."""
         self.refused = False
         """Whether the latest health check has not passed, or not yet."""
-        self.observed: Observation | None = None
+        self.observed: ClusterStatus | None = None
         """The members' answers in that check, or None if it ended before they were asked."""
         self.alarms: frozenset[AlarmKind] = frozenset()
         """The alarms that were armed when a member last answered."""
-        self.first: Observation | None = None
+        self.first: ClusterStatus | None = None
         """The members' answers in the first health check that passed."""
         self.is_redirected = False
         """Whether `reach_somehow` last found that the target has changed, and leads to another cluster."""
@@ -252,7 +257,7 @@ class ClusterView(ClusterConnection):
             self.is_redirected = isinstance(error, WrongMember)
             return self.cluster
 
-    async def observe(self, *, activity: bool = True, patient: bool = False) -> Observation:
+    async def observe(self, *, activity: bool = True, patient: bool = False) -> ClusterStatus:
         """Ask the members for their status, and remember and return the answers, without judging them.
 
         `activity` also reads their /metrics. `patient` allows more time for /metrics that have timed out
@@ -265,7 +270,7 @@ class ClusterView(ClusterConnection):
             names=self.target.member_names,
             accept_down=self._deps.request.accept_down,
             also_down=self._deps.presence.left_out if self._deps.presence else None,
-            late_pages=self.late_pages.timeouts if patient else None,
+            slow_metrics_timeouts=self.late_pages.timeouts if patient else None,
         )
         if presence := self._deps.presence:
             presence.note(observation.statuses)
@@ -279,7 +284,7 @@ class ClusterView(ClusterConnection):
             self.alarms = frozenset(alarm.kind for alarm in observation.alarms)
         return observation
 
-    def note_passed(self, observation: Observation) -> None:
+    def note_passed(self, observation: ClusterStatus) -> None:
         """Record a passed health check: its time, the timeouts for the present sizes, and the write load."""
         for member in observation.voters:
             if (status := observation.status(member.id)) is not None:
@@ -289,7 +294,7 @@ class ClusterView(ClusterConnection):
         self.first = self.first or observation
         self.load.note(observation)
 
-    async def compare(self, observation: Observation, *, thorough: bool = True) -> None:
+    async def compare(self, observation: ClusterStatus, *, thorough: bool = True) -> None:
         """Raise MembersDiffer if the data of the members that answer is shown to differ."""
         members = (*observation.members, *observation.down)
         comparison = await require_same_data(
@@ -317,4 +322,4 @@ class ClusterView(ClusterConnection):
             if sample and not at_once:
                 await clock.sleep(max(0.0, next_sample_at - clock.monotonic()))
             next_sample_at = clock.monotonic() + timing.quick_interval
-            judge(await self.observe(activity=False), lag=SETTLED_LAG)
+            require_healthy(await self.observe(activity=False), lag=SETTLED_LAG_ENTRIES)

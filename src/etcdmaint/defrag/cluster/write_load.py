@@ -14,7 +14,7 @@ from etcdmaint.defrag.duration.turn_limit import RESERVE
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.etcd.target import Target
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 # Seconds over which the rate of writes is taken: at least, and at most.
 _SHORTEST_SPAN = 0.25
@@ -26,9 +26,9 @@ class WriteLoad:
 
     def __init__(self, deps: RunDependencies) -> None:
         self._deps = deps
-        self._observations = deque[tuple[float, Observation]]()
+        self._observations = deque[tuple[float, ClusterStatus]]()
 
-    def note(self, observation: Observation) -> None:
+    def note(self, observation: ClusterStatus) -> None:
         """Add an observation, and drop those that are not needed to cover the last minute."""
         now = self._deps.clock.monotonic()
         self._observations.append((now, observation))
@@ -116,7 +116,7 @@ class WriteLoad:
     def _span(self) -> float:
         return self._observations[-1][0] - self._observations[0][0]
 
-    def _pairs(self) -> pairwise[tuple[Observation, Observation]]:
+    def _pairs(self) -> pairwise[tuple[ClusterStatus, ClusterStatus]]:
         return pairwise(observation for _, observation in self._observations)
 
     def _write_rate(self) -> float:
@@ -126,7 +126,7 @@ class WriteLoad:
         return sum(_bytes_written(*pair) for pair in self._pairs()) / self._span
 
 
-def _bytes_written(before: Observation, after: Observation) -> int:
+def _bytes_written(before: ClusterStatus, after: ClusterStatus) -> int:
     """Return the bytes written between two observations, as the leader shows them.
 
     The leader is never the member that has just caught up, which would show its backlog as a burst.

@@ -10,7 +10,7 @@ Otherwise it is *unexplained* (`doubtful` in the code), and may have had nothing
 The functions are pure. `defrag/member/turns.py` stores the history that they take, and
 `defrag/checks/duration.py` asks them.
 
-`probes.found` is None if the member's liveness probes are unknown, and empty if it has none.
+`probes.liveness_probes` is None if the member's liveness probes are unknown, and empty if it has none.
 `probes.api_server` says that an API server runs on its node. `controllers` is what the user has stated of the
 Kubernetes controllers, which exit if they cannot renew their Lease within `renew_deadline` seconds.
 """
@@ -150,7 +150,7 @@ def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]
 
 def _exits_with_controllers(probes: Probes, controllers: ControllerDeadline | None) -> bool:
     """Whether the member has no known probe, and may share a process with the controllers, as on k3s."""
-    return (probes.api_server or controllers is not None) and not probes.found
+    return (probes.api_server or controllers is not None) and not probes.liveness_probes
 
 
 def counts_when_full(turn: Turn, probes: Probes, controllers: ControllerDeadline | None) -> bool:
@@ -169,12 +169,12 @@ def budget_of(probes: Probes, max_turn: float | None, field: str) -> Budget:
     """Return a turn's budget: `max_turn` seconds if the setting `field` gives them, else what probes allow."""
     if max_turn is not None:
         return Budget(max_turn, field)
-    if probes.found is None:
+    if probes.liveness_probes is None:
         return Budget()
     shortest = probes.shortest
     if shortest is None:
         return Budget(math.inf)
-    return Budget(shortest.budget, f"the liveness probe of {shortest.owner}")
+    return Budget(shortest.tolerated_seconds, f"the liveness probe of {shortest.owner}")
 
 
 def within(budget: Budget, controllers: ControllerDeadline | None) -> Budget:
@@ -259,7 +259,7 @@ def restart_limit(
     """
     if _exits_with_controllers(probes, controllers):
         return deadline_of(probes, controllers)
-    return budget_of(probes, max_turn if probes.found is None else None, "").seconds
+    return budget_of(probes, max_turn if probes.liveness_probes is None else None, "").seconds
 
 
 def is_explained(seconds: float, limit: float | None) -> bool:
@@ -292,5 +292,5 @@ def holds_back(turn: Turn, limit: float | None) -> bool:
         return True
     if limit is None:
         # Without a known limit, compare with the defaults of a Kubernetes liveness probe.
-        return turn.presumed or is_explained(turn.seconds, Probe(owner="").budget)
+        return turn.presumed or is_explained(turn.seconds, Probe(owner="").tolerated_seconds)
     return limit <= turn.seconds <= 2 * limit + _RESTART_SECONDS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcdmaint.defrag.record import RunState
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 
 def shrank_unasked(state: RunState, status: MemberStatus | None) -> bool:
@@ -23,7 +23,7 @@ class DefragCounts:
         self._counts: dict[int, int] = {}
         self._asked: set[int] = set()
 
-    def foreign(self, state: RunState, observation: Observation) -> list[int]:
+    def foreign(self, state: RunState, observation: ClusterStatus) -> list[int]:
         """Return the members that another client has defragmented, by their counts or else by their sizes.
 
         Until the run has begun, this only records the counts.

@@ -48,7 +48,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Compare, DeleteOp, PutOp
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 
 class RunLock:
@@ -113,7 +113,7 @@ class RunLock:
         """Whether this run has defragmented a member, so that another one ends at its `check_foreign`."""
         return self._counts.is_noticed(self.record.state)
 
-    def check_foreign(self, observation: Observation) -> None:
+    def check_foreign(self, observation: ClusterStatus) -> None:
         """Raise RunOver if the run lacks the lock key, and another client has defragmented a member."""
         foreign = self._counts.foreign(self.record.state, observation)
         if foreign and not self.locked:

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.backups import BackupState, backup_of
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.backups import BackupState, backup_state
+from etcdmaint.health.observation import ClusterStatus
 
 
 class BackupWaits:
@@ -26,7 +26,7 @@ class BackupWaits:
         self.fresh: MemberMetrics | None = None
         """The metrics that `wait_left` has last read after a commit, or None if it got none."""
 
-    def may_be_uncounted(self, seen: Observation, member_id: int) -> bool:
+    def may_be_uncounted(self, seen: ClusterStatus, member_id: int) -> bool:
         """Return whether the member's release can miss a backup, by the latest metrics that it has shown."""
         for observation in filter(None, (None if self._misses_calls else self._view.first, seen)):
             all_metrics = observation.metrics.items()
@@ -37,7 +37,7 @@ class BackupWaits:
             }
         return self._misses_calls.get(member_id, False)
 
-    async def wait_left(self, observation: Observation, member_id: int) -> float | None:
+    async def wait_left(self, observation: ClusterStatus, member_id: int) -> float | None:
         """Return how many more seconds the run may wait for the member, or None if a backup is ruled out.
 
         This writes to the lock to force a commit, and then reads the member's /metrics again.
@@ -55,7 +55,7 @@ class BackupWaits:
         self._waited = {
             each: self._waited[each] + passed if each in self._waited else 0.0
             for each in all_metrics
-            if backup_of(all_metrics[each], after_commit=True) is not BackupState.NO
+            if backup_state(all_metrics[each], after_commit=True) is not BackupState.NO
         }
         if member_id not in self._waited or (status := observation.status(member_id)) is None:
             return None

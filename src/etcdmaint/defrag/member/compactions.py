@@ -15,7 +15,7 @@ from etcdmaint.defrag.cluster.view import ClusterView
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import PermissionDenied, RevisionCompacted, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 
 class CompactionWaits:
@@ -33,7 +33,7 @@ class CompactionWaits:
         self.just_ended = False
         """Whether `wait_left` has just seen the end of a compaction that was waited for."""
 
-    async def wait_left(self, observation: Observation, member_id: int) -> float | None:
+    async def wait_left(self, observation: ClusterStatus, member_id: int) -> float | None:
         """Return how many more seconds the run may wait for the member's compaction, or None if it has none."""
         self.just_ended = False
         if self._deps.is_rescue:

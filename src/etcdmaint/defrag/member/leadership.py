@@ -21,7 +21,7 @@ from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.leadership.lease_sample import TRANSFER_KEY, LeaseSampler
 from etcdmaint.health.leadership.leases import LeaseSample
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 
 _SAMPLE_MAX_AGE = 60.0  # seconds
 _MAX_ATTEMPTS = 3
@@ -63,7 +63,7 @@ class Leadership:
         self._term = 0
         self._sampled_at = -math.inf
 
-    async def observe(self, observation: Observation, expected: float) -> TransferInputs:
+    async def observe(self, observation: ClusterStatus, expected: float) -> TransferInputs:
         """Return the inputs for deciding on a transfer, before the leader is blocked for `expected` seconds."""
         request = self._deps.request
         leader = observation.leader
@@ -71,7 +71,7 @@ class Leadership:
         leases = self._leases
         if leases and leader in self._attempts:
             # The recorded transfer is the one that is being tried, and must not count against itself.
-            leases = replace(leases, moved_ago=None)
+            leases = replace(leases, seconds_since_transfer=None)
         return TransferInputs(
             leases=leases,
             file_full_in=self._view.load.file_full_in(self._view.target, leader),
@@ -81,11 +81,11 @@ class Leadership:
             watched=self._deps.clock.monotonic() - self._sampled_at,
         )
 
-    async def _read_leases(self, observation: Observation) -> None:
+    async def _read_leases(self, observation: ClusterStatus) -> None:
         """Sample the leader's leases. For a minute within one Raft term, only check them for renewals."""
         now = self._deps.clock.monotonic()
         leader = self._view.cluster.client(observation.leader)
-        term = max(status.raft_term for _, status in observation.voices())
+        term = max(status.raft_term for _, status in observation.voter_statuses())
         if term == self._term and now - self._sampled_at < _SAMPLE_MAX_AGE:
             if self._leases:
                 with contextlib.suppress(EtcdError):
@@ -102,7 +102,7 @@ class Leadership:
             text = f"Room for expiring keys is not checked: {error}"
             self._record.note_once(RunNote(NoteReason.LEASES_UNREADABLE, text))
 
-    async def move(self, observation: Observation, row: MemberRow) -> None:
+    async def move(self, observation: ClusterStatus, row: MemberRow) -> None:
         """Ask the leader to hand over, once. An EtcdError is only recorded, and `confirm` judges the result."""
         defragmented = {
             r.member_id for r in self._record.state.with_outcome(MemberOutcome.DEFRAGMENTED)
@@ -160,7 +160,7 @@ class Leadership:
                 await self._lock.put(TRANSFER_KEY, b"", lease)
                 self._recorded_until = now + self._leases.seconds_until_prolonged_expire / 2
 
-    def confirm(self, observation: Observation) -> None:
+    def confirm(self, observation: ClusterStatus) -> None:
         """Record the result of the transfers, by who leads now and not by the RPC's answer.
 
         If the member still leads after three attempts, it is defragmented in place.

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 from etcdmaint.diagnosis.facts import Facts
-from etcdmaint.health.room.quota import NEARLY_FULL, has_room
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
 
 LARGEST_QUOTA = 8 << 30
 """etcd warns of a larger one."""
@@ -54,7 +54,7 @@ def shared_quota(files: Files) -> int:
 
 def shared_has_room(files: Files) -> bool:
     """Whether every file would have room in the `shared_quota`."""
-    return all(has_room(size, shared_quota(files)) for size, _ in files)
+    return all(is_well_below_quota(size, shared_quota(files)) for size, _ in files)
 
 
 def raised_quota(files: Files, present: int, needed: float) -> int:
@@ -62,13 +62,13 @@ def raised_quota(files: Files, present: int, needed: float) -> int:
 
     It is at least the `shared_quota`, and is rounded up to a whole MiB.
     """
-    size = max(_next_quota(present), needed / NEARLY_FULL, shared_quota(files))
+    size = max(_next_quota(present), needed / NEARLY_FULL_SHARE, shared_quota(files))
     # A member whose quota is lowered to this must keep room.
     size = max(
         [
             size,
             *(
-                min(float(file_size / NEARLY_FULL), comparable_quota(quota))
+                min(float(file_size / NEARLY_FULL_SHARE), comparable_quota(quota))
                 for file_size, quota in files
             ),
         ]

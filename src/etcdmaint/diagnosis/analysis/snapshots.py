@@ -19,8 +19,8 @@ from etcdmaint.diagnosis.model.growth import NOISE_BYTES
 from etcdmaint.diagnosis.model.pace import FAR_SECONDS, HOUR, rough_deadline
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.observation import SETTLED_LAG
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.observation import SETTLED_LAG_ENTRIES
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 
 
 def leanest_member(facts: Facts, member: MemberReport) -> MemberReport | None:
@@ -37,7 +37,7 @@ def leanest_member(facts: Facts, member: MemberReport) -> MemberReport | None:
         each
         for each in facts.measured
         if each.lag is not None
-        and each.lag <= SETTLED_LAG
+        and each.lag <= SETTLED_LAG_ENTRIES
         and 0 < (each.db_size_in_use or 0) < share * (member.db_size_in_use or 0)
     )
     return min(leaner_members, key=lambda each: each.db_size_in_use or 0, default=None)
@@ -62,7 +62,7 @@ def snapshot_findings(facts: Facts, *, excluded: MemberReport | None) -> Iterato
         full_in = facts.growth_of(member).full_in
         # While free pages take the writes, a large file is no reason to stop a backup.
         harms = facts.growth_of(member).file or AlarmKind.NOSPACE in facts.alarms
-        urgent = (member.usage > NEARLY_FULL and harms) or full_in < HISTORY_SECONDS
+        urgent = (member.usage > NEARLY_FULL_SHARE and harms) or full_in < HISTORY_SECONDS
         if member is not excluded and (urgent or full_in < HOUR):
             summary = (
                 f"{describe_snapshot(facts, member)}. It has {member.size_of_quota}."

@@ -34,7 +34,7 @@ from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.diagnosis.model.pace import FAR_SECONDS, HOUR
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL, has_room
+from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE, is_well_below_quota
 from etcdmaint.storage.account import FREE, LIVE, OLD, UNEXPLAINED, divide
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.value_faults import REQUEST_LIMIT
@@ -109,7 +109,7 @@ class SpaceAnalysis:
     @property
     def is_nearly_full(self) -> bool:
         """Whether the file takes over 80 % of the member's quota."""
-        return self.member.usage > NEARLY_FULL
+        return self.member.usage > NEARLY_FULL_SHARE
 
     @property
     def is_left_to_protection(self) -> bool:
@@ -122,7 +122,7 @@ class SpaceAnalysis:
     @property
     def all_have_room(self) -> bool:
         """Whether every member that answers is known to be well below its quota."""
-        return all(has_room(each.db_size, each.quota) for each in self.facts.measured)
+        return all(is_well_below_quota(each.db_size, each.quota) for each in self.facts.measured)
 
     @cached_property
     def quota(self) -> float:
@@ -185,7 +185,7 @@ class SpaceAnalysis:
         """
         quota = comparable_quota(self.member.quota) or math.inf
         return (
-            self.size - gain <= NEARLY_FULL * quota
+            self.size - gain <= NEARLY_FULL_SHARE * quota
             and 1.5 * gain >= self.size - TARGET_USAGE * quota
         )
 
@@ -228,7 +228,7 @@ class SpaceAnalysis:
         largest_part = max(self.parts, key=self.parts.__getitem__)
         # Live data that grows would take the free pages.
         reclaimable = (OLD, FREE) if self.armed or self.seconds_left == math.inf else (OLD,)
-        fits = 0 < self.live.most <= NEARLY_FULL * self.room < math.inf and not self.excess
+        fits = 0 < self.live.most <= NEARLY_FULL_SHARE * self.room < math.inf and not self.excess
         # Live data that fits is not the cause if what can be given back takes over a fifth of the quota.
         if (
             largest_part == LIVE
@@ -248,7 +248,7 @@ class SpaceAnalysis:
             # and otherwise 80 %.
             rescue_helps = self.facts.held or 20 * self.history > self.quota
             too_much = self.exceeds(
-                self.live.least, HEADROOM_LIMIT if rescue_helps else NEARLY_FULL
+                self.live.least, HEADROOM_LIMIT if rescue_helps else NEARLY_FULL_SHARE
             )
         else:
             lacks_room = self._largest_grows or not self.reclaiming_suffices
@@ -283,11 +283,11 @@ class SpaceAnalysis:
         """Whether live data certainly fills the file to within a twentieth."""
         return 20 * self.live.least > 19 * self.size
 
-    def exceeds(self, live: int, share: Fraction = NEARLY_FULL) -> bool:
+    def exceeds(self, live: int, share: Fraction = NEARLY_FULL_SHARE) -> bool:
         """Whether so much `live` data takes more than a `share` of the quota, or packs a nearly full file."""
         in_use = (self.member.db_size_in_use or 0) - (self.facts.old or 0)
         return 0 < share * self.quota < live or (
-            self.is_packed and 0 < NEARLY_FULL * self.quota <= in_use
+            self.is_packed and 0 < NEARLY_FULL_SHARE * self.quota <= in_use
         )
 
     @cached_property

@@ -22,9 +22,9 @@ from etcdmaint.diagnosis.model.calls import Verb
 from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.raft_log import WAL_SEGMENT_BYTES
-from etcdmaint.health.backups import BackupState, backup_of
-from etcdmaint.health.room.disk import OVERRUN, Disk, with_sizes
-from etcdmaint.health.room.fit import copied_beside
+from etcdmaint.health.backups import BackupState, backup_state
+from etcdmaint.health.room.disk import QUOTA_OVERRUN_BYTES, Disk, format_files
+from etcdmaint.health.room.fit import max_copied_for_one_revision
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.value_faults import REQUEST_LIMIT
 
@@ -65,8 +65,8 @@ def _ending_first(facts: Facts) -> _Volumes:
     return [
         (member, disk)
         for member, disk in _known_volumes(facts)
-        # `limit` is the file's size at which the volume is full, if that comes before this quota.
-        if member.quota and disk.limit(quota)
+        # `db_size_limit_before_quota` is the file's size at which the volume is full, if that comes before this quota.
+        if member.quota and disk.db_size_limit_before_quota(quota)
     ]
 
 
@@ -78,15 +78,17 @@ def limiting_volumes(facts: Facts) -> _Volumes:
 def too_small_for(facts: Facts, quota: int) -> str:
     """Name the members whose volume would end before this quota, but is not nearly full yet."""
     small = (each for each in _known_volumes(facts) if each not in nearly_full(facts))
-    return ", ".join(sorted(member.name for member, disk in small if disk.ends_before(quota)))
+    return ", ".join(
+        sorted(member.name for member, disk in small if disk.fills_before_quota(quota))
+    )
 
 
 def describe_limiting_volume(facts: Facts) -> str:
     """Return a blank and sentences on the first of the `limiting_volumes`; "" if there is none."""
     for member, disk in limiting_volumes(facts):
-        is_first = 0 < member.usage < 1 and disk.ends_before(member.quota)
+        is_first = 0 < member.usage < 1 and disk.fills_before_quota(member.quota)
         first = " The volume is full before the quota is." if is_first else ""
-        return f" {member.name} has {disk.shortage}.{first} A member whose volume is full exits."
+        return f" {member.name} has {disk.free_space_text}.{first} A member whose volume is full exits."
     return ""
 
 
@@ -200,7 +202,7 @@ def data_directory_findings(facts: Facts) -> Iterator[Finding]:
             " If the member runs on this volume, that can stop it, and keep it from starting."
         )
     if disk.failed_defrag_copies:
-        summary += f" A defragmentation that has not finished has written {with_sizes(disk.failed_defrag_copies)}."
+        summary += f" A defragmentation that has not finished has written {format_files(disk.failed_defrag_copies)}."
         # A locked database is not read, but not every file system has locks.
         text = "Unless etcd or etcdutl is running on this directory, delete member/snap/db.tmp.* in it."
         steps.append(Step(text, role=Role.PREPARATION, effect=Effect.FREES_VOLUME))
@@ -228,7 +230,9 @@ def on_full_directory(facts: Facts, finding: Finding) -> Finding:
 def _directory_is_full(facts: Facts) -> bool:
     disk = facts.directory_disk
     # With a write-ahead log on it, the volume needs room for one more file of that log; otherwise for 2 MiB.
-    return disk is not None and disk.free_bytes < (WAL_SEGMENT_BYTES if disk.wal_bytes else OVERRUN)
+    return disk is not None and disk.free_bytes < (
+        WAL_SEGMENT_BYTES if disk.wal_bytes else QUOTA_OVERRUN_BYTES
+    )
 
 
 def _delete_leftovers(volumes: _Volumes) -> Iterator[Step]:
@@ -245,18 +249,18 @@ def _delete_leftovers(volumes: _Volumes) -> Iterator[Step]:
 def _min_copy_bytes(facts: Facts, disk: Disk) -> int:
     """Return the least bytes that a defragmentation writes after a compaction."""
     live = facts.live_range.least if facts.live_range else facts.live or 0
-    return disk.copy_of(min(live, disk.status.db_size_in_use))
+    return disk.space_for_copy(min(live, disk.status.db_size_in_use))
 
 
 def _max_copy_bytes(facts: Facts, disk: Disk) -> int:
     """Return the most bytes that a compaction writes, or the defragmentation after it."""
     copied = disk.status.db_size_in_use
     # A sample can miss large values. While a snapshot is read, no copy takes the place of an earlier one.
-    if facts.live_range and not facts.estimated and backup_of(disk.metrics) is BackupState.NO:
+    if facts.live_range and not facts.estimated and backup_state(disk.metrics) is BackupState.NO:
         # The page at which a batch of deletions ends is copied with the old values that are still on it.
         live = facts.live_range.most + sum(facts.other.values())
-        copied = min(copied, live + copied_beside(REQUEST_LIMIT))
-    return disk.copy_of(copied)
+        copied = min(copied, live + max_copied_for_one_revision(REQUEST_LIMIT))
+    return disk.space_for_copy(copied)
 
 
 def _needs_disk(step: Step) -> bool:

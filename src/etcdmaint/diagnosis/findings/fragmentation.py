@@ -31,7 +31,7 @@ from etcdmaint.diagnosis.remedies.defrag_steps import (
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.health.versions import find_hazards, parse_version
 from etcdmaint.quantities import format_size, rough_duration
 
@@ -54,7 +54,7 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
         return
     # The finding on space has the steps for a learner that is nearly full.
     learners = [
-        each for each in learners_of(facts) if each.usage <= NEARLY_FULL and _is_sparse(each)
+        each for each in learners_of(facts) if each.usage <= NEARLY_FULL_SHARE and _is_sparse(each)
     ]
     voters = [member for member in facts.measured if is_due(member)]
     due = voters + learners

@@ -54,7 +54,7 @@ def loads_behind(survey: Survey) -> tuple[tuple[CheckName, str, Load], ...]:
     rows = []
     for member in readings(survey):
         # The member's metrics have no figures on its load.
-        if member.now.load.watchers is None:
+        if member.latest_metrics.load.watchers is None:
             continue
         slowing = [each for each in loads_of(member) if each.kind is not LoadKind.RAFT_LOG]
         for check, loads in (

@@ -38,12 +38,12 @@ def history_stays(facts: Facts, survey: Survey) -> bool:
     history = (member.db_size_in_use or 0) - (facts.live or 0)
     if 10 * history < member.quota:
         return False
-    scrapes = [each for each in survey.latest.members.values() if each]
+    scrapes = [each for each in survey.latest_scrape.members.values() if each]
     last_compaction = max((each.last_compaction_unix_time or 0 for each in scrapes), default=0)
     is_late = (
         facts.kubernetes
         and last_compaction
-        and survey.latest.at - last_compaction > 3 * USUAL_INTERVAL
+        and survey.latest_scrape.at - last_compaction > 3 * USUAL_INTERVAL
     )
     never = facts.never_compacted or compacted_revision_in(scrapes) == 0
     return bool(never or is_late)

@@ -36,7 +36,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.purge.candidates.disposal import disposal_in
 from etcdmaint.purge.candidates.picks import ValueSample
 from etcdmaint.purge.candidates.submitters import MAX_OWNER_DEPTH
@@ -149,7 +149,7 @@ class ContentsReader:
             return True
         most_bytes = self.in_use - (facts.live or 0)
         return (
-            (member.db_size or 0) > NEARLY_FULL * member.limit
+            (member.db_size or 0) > NEARLY_FULL_SHARE * member.limit
             or 3 * most_bytes > self.in_use
             or 5 * most_bytes > member.limit
             or any(each.name is CheckName.COMPACTION and each.has_failed for each in facts.checks)
@@ -205,12 +205,15 @@ class ContentsReader:
             return replace(facts, largest=())  # What was not read may be larger.
         largest_group = facts.largest[0]
         # No deletion will be advised: the group takes under a tenth of the limit, and the file has room.
-        if 10 * (largest_group.bytes or 0) < (member.limit or 0) and member.usage <= NEARLY_FULL:
+        if (
+            10 * (largest_group.bytes or 0) < (member.limit or 0)
+            and member.usage <= NEARLY_FULL_SHARE
+        ):
             return facts
         async with best_effort(self.unknown, "What the largest objects have in common", half):
             largest = [await self._with_kin(facts, each, inventory) for each in facts.largest]
             facts = replace(facts, largest=tuple(largest))
-        if facts.kubernetes and (facts.alarms or member.usage > NEARLY_FULL):
+        if facts.kubernetes and (facts.alarms or member.usage > NEARLY_FULL_SHARE):
             async with best_effort(
                 self.unknown, "Whether the largest objects are disposable", self.seconds
             ):
@@ -223,7 +226,7 @@ class ContentsReader:
                 self.unknown, "Whether `storage purge --in-etcd` is safe", self.seconds
             ):
                 facts = await with_deletion_in_etcd(facts, self.client, self.object_reader)
-        if member.usage > NEARLY_FULL:
+        if member.usage > NEARLY_FULL_SHARE:
             async with best_effort(
                 self.unknown, "Whether the largest objects can be deleted", half
             ):

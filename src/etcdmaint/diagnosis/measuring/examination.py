@@ -60,9 +60,9 @@ from etcdmaint.health.checks.symptoms import ENOUGH_READS, SLOW_SECONDS
 from etcdmaint.health.consistency import Comparison
 from etcdmaint.health.leadership.distance import distant_leader
 from etcdmaint.health.leadership.lease_sample import LeaseSampler
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.health.survey import Scrape, Survey, scrape
-from etcdmaint.health.timed_reads import EVERY, time_member, time_reads
+from etcdmaint.health.timed_reads import READ_INTERVAL_SECONDS, time_member, time_reads
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.source import ClusterSource, choose
@@ -128,7 +128,7 @@ class Examination:
         has_leader = any(status.leader for _, _, status in self.survey.answers())
         facts = evidence.of_summary(self.report)
         compacting = frozenset(
-            each.name for each in readings(self.survey) if each.now.is_compacting
+            each.name for each in readings(self.survey) if each.latest_metrics.is_compacting
         )
         facts = replace(
             facts, majority=self.survey.has_quorum, has_leader=has_leader, compacting=compacting
@@ -139,12 +139,12 @@ class Examination:
             self.survey = replace(self.survey, cache=await compare_cache())
         if compare_hashes is not None:
             # Last, so that the members' latencies do not include it.
-            self.survey = replace(self.survey, hashes=await compare_hashes())
+            self.survey = replace(self.survey, hash_comparison=await compare_hashes())
         observation = self.survey.observation
         voters = [each.id for each in observation.voters]
         facts = replace(
             facts,
-            differences=self.survey.data.differences or self.survey.hashes.differences,
+            differences=self.survey.data.differences or self.survey.hash_comparison.differences,
             checks=tuple(_judge_by_old_bytes(each, facts) for each in run_checks(self.survey)),
             # Members that have started in the last 15 minutes, and whose writes since are under a tenth of
             # their size in use.
@@ -152,10 +152,14 @@ class Examination:
                 each.name
                 for each in readings(self.survey)
                 if (each.uptime or RECENT_SECONDS) < RECENT_SECONDS
-                and 10 * (each.now.put_bytes or 0) < (each.now.db_size_in_use or 0)
+                and 10 * (each.latest_metrics.put_bytes or 0)
+                < (each.latest_metrics.db_size_in_use or 0)
             ),
             distant_leader=distant_leader(
-                self.survey.latest.members, voters, observation.leader, self.survey.reads.values()
+                self.survey.latest_scrape.members,
+                voters,
+                observation.leader,
+                self.survey.reads.values(),
             ),
             loads=loads_behind(self.survey),
             slow_disk=slowest_disk(self.survey),
@@ -164,7 +168,7 @@ class Examination:
         )
         # Old revisions are not being compacted, so find out whether a missing role in etcd is the reason.
         if member_id is not None and facts.majority and history_stays(facts, self.survey):
-            metrics = self.survey.latest.members.get(member_id)
+            metrics = self.survey.latest_scrape.members.get(member_id)
             facts = await with_roles(facts, self.cluster.client(member_id), metrics)
         return facts
 
@@ -202,7 +206,7 @@ class Examination:
             facts = replace(facts, turns=turns)
         sampler = LeaseSampler(SystemClock(), self.counting_seconds)
         facts = await self._with_leases(facts, sampler)
-        metrics = self.survey.latest.members.get(member_id) or MemberMetrics()
+        metrics = self.survey.latest_scrape.members.get(member_id) or MemberMetrics()
         contents = ContentsReader(
             client,
             status.db_size_in_use,
@@ -215,7 +219,7 @@ class Examination:
         if facts.kubernetes:
             facts = await self._with_installed(facts, client)
         facts = replace(facts, protected=await self._is_protected(client))
-        every = EVERY
+        every = READ_INTERVAL_SECONDS
         if AlarmKind.NOSPACE in facts.alarms and not self.exits_when_full:
             self.watching_seconds = min(self.watching_seconds, _WATCH_WHEN_FULL)
             every = _WATCH_WHEN_FULL / ENOUGH_READS
@@ -259,9 +263,9 @@ class Examination:
 
     async def _with_leases(self, facts: Facts, sampler: LeaseSampler) -> Facts:
         """Sample the leases if the leader's defragmentation may be advised. A second call finds renewals."""
-        observation = replace(self.survey.observation, metrics=self.survey.latest.members)
+        observation = replace(self.survey.observation, metrics=self.survey.latest_scrape.members)
         may_be_defragmented = any(
-            is_due(each) or each.usage > NEARLY_FULL for each in facts.measured
+            is_due(each) or each.usage > NEARLY_FULL_SHARE for each in facts.measured
         )
         if (
             may_be_defragmented
@@ -295,7 +299,7 @@ class Examination:
                 if tickets.held:
                     return replace(facts, ticket_held=True, rescuing=_TICKET_HELD)
         # Only quota protection writes tickets, and a busy etcd may not answer that read.
-        busy = [each.name for each in readings(self.survey) if each.now.is_compacting]
+        busy = [each.name for each in readings(self.survey) if each.latest_metrics.is_compacting]
         if busy and facts.just_compacted and not facts.rescuing:
             return replace(facts, rescuing=f"{busy[0]} is dropping all history, as in a rescue.")
         return facts
@@ -360,9 +364,9 @@ class Examination:
         The writes are watched, and a read is timed `every` so many seconds, between two readings of the
         metrics. The first reading is taken anew, so that our own counting is not taken for the clients' load.
         """
-        survey_scrape = self.survey.latest
+        survey_scrape = self.survey.latest_scrape
         surveyed = {
-            each: metrics for each, metrics in self.survey.latest.members.items() if metrics
+            each: metrics for each, metrics in self.survey.latest_scrape.members.items() if metrics
         }
         answering = [each for each, _, _ in self.survey.answers()]
         earlier = await self._scrape([*{*surveyed, *answering}])
@@ -372,7 +376,9 @@ class Examination:
             activity = await self._watch_writes(facts, member_id)
         facts = evidence.with_writers(facts, activity)
         latest = await self._scrape([each for each, metrics in earlier.members.items() if metrics])
-        self.survey = replace(self.survey, earlier=earlier, latest=latest, reads=reads.result())
+        self.survey = replace(
+            self.survey, earlier_scrape=earlier, latest_scrape=latest, reads=reads.result()
+        )
         seconds = max(latest.at - earlier.at, self.watching_seconds)
         before = earlier.members.get(member_id)
         after = latest.members.get(member_id)
@@ -435,8 +441,8 @@ async def _link_to(client: MemberClient) -> RequestPipeline:
     timed = await time_member(client, _FIRST_READS, _FIRST_READS_EVERY)
     if not timed.seconds:
         return await RequestPipeline.for_member(client)
-    # Without the network's part (`on_the_way`), this is the time that the member itself took.
-    if median_low(timed.seconds) - timed.on_the_way > SLOW_SECONDS:
+    # Without the network's part (`network_seconds`), this is the time that the member itself took.
+    if median_low(timed.seconds) - timed.network_seconds > SLOW_SECONDS:
         return RequestPipeline()
     # Also on loopback, which may be a forwarded port.
     return RequestPipeline(timed.round_trip)

@@ -29,7 +29,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValueHash
 from etcdmaint.health.consistency import Comparison, MembersDiffer, Replica, difference_of
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.quantities import rough_duration
 from etcdmaint.task_group import TaskGroup
 
@@ -94,7 +94,7 @@ class _Hasher:
             return again
         return Comparison(unchecked=f"seen once and not confirmed: {first.differences[0].message}")
 
-    async def _time_limit(self, observation: Observation, member_id: int) -> float:
+    async def _time_limit(self, observation: ClusterStatus, member_id: int) -> float:
         """Return the timeout of the member's call, which reads what a defragmentation reads.
 
         Raise ClusterNotHealthy if the call may take longer than the member may be blocked.
@@ -132,7 +132,7 @@ class _Hasher:
                 raise
         return judge_hashes(hashes, revision)
 
-    async def _healthy(self) -> Observation:
+    async def _healthy(self) -> ClusterStatus:
         """Pass the health check; the member that was asked last may have to catch up first."""
         clock = self._deps.clock
         timing = self._deps.timing

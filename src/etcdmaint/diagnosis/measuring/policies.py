@@ -10,7 +10,7 @@ from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.vocabulary import PolicyCondition
-from etcdmaint.health.compacted import NOT_COMPACTING, UNCOMPACTED
+from etcdmaint.health.compacted import NOT_COMPACTING_MESSAGE, UNCOMPACTED_MESSAGE
 from etcdmaint.quantities import rough_duration
 
 _MAX_SILENCE: Final = timedelta(minutes=15)
@@ -34,5 +34,7 @@ def policy_report(policy: Mapping[str, Any], measured_at: datetime | None, now: 
     reported = (healthy, active) if healthy.get("reason") == "LastRunFailed" else (active,)
     messages = " ".join(str(each.get("message") or "") for each in reported)
     # The diagnosis has just checked compaction itself. The operator's check is minutes old.
-    messages = messages.removesuffix(UNCOMPACTED).removesuffix(NOT_COMPACTING).rstrip()
+    messages = (
+        messages.removesuffix(UNCOMPACTED_MESSAGE).removesuffix(NOT_COMPACTING_MESSAGE).rstrip()
+    )
     return f"{name}, as of {age} ago: {messages}"

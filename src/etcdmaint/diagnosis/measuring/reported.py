@@ -15,7 +15,7 @@ from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
 from etcdmaint.api.protection import BrakeState, FloodSource, Incident, IncidentType
 from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.diagnosis.model.pace import HOUR
-from etcdmaint.health.compacted import with_stall
+from etcdmaint.health.compacted import with_compaction_stalled
 from etcdmaint.quantities import rough_duration
 
 GROWS = "LiveDataGrows"
@@ -51,7 +51,7 @@ def with_reported(facts: Facts, status: EtcdConnectionStatus, now: datetime) -> 
     compacting = find_condition(status.conditions, ConnectionCondition.COMPACTING) or {}
     # One reading cannot show for how long compact_rev_key has announced a compaction. The operator knows.
     if facts.only_announced and compacting.get("reason") == "CompactionStalled":
-        facts = replace(facts, checks=with_stall(facts.checks))
+        facts = replace(facts, checks=with_compaction_stalled(facts.checks))
     if reason == GROWS:
         source_match = _SOURCE.match(message)
         facts = _with_flood(

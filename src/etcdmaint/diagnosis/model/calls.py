@@ -13,9 +13,9 @@ from fractions import Fraction
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.diagnosis.model.effects import Effect
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 
-ADVISED_DEFRAG_RULE = Rule(quota_usage_above=NEARLY_FULL, fragmentation_above=Fraction(1, 2))
+ADVISED_DEFRAG_RULE = Rule(quota_usage_above=NEARLY_FULL_SHARE, fragmentation_above=Fraction(1, 2))
 """The members whose defragmentation is advised."""
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.backups import BackupState, backup_of
+from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.room.filling import seconds_until_full
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_size, rough_duration
@@ -51,11 +51,11 @@ def growth_since(
                 seconds_until_full(quota - now.db_size, live_rate=file / seconds),
                 seconds_until_full(quota - now.db_size_in_use, live_rate=in_use / seconds),
             )
-        metrics = survey.latest.members.get(member_id)
+        metrics = survey.latest_scrape.members.get(member_id)
         if metrics and now.leader != member_id:
             # A raft snapshot holds pages only on the leader, which sends it.
             metrics = replace(metrics, raft_snapshots_in_flight=0)
-        backup = backup_of(metrics)
+        backup = backup_state(metrics)
         snapshot = None if backup is BackupState.UNKNOWN else backup is BackupState.YES
         growth[name] = MemberGrowth(seconds, file, in_use, full_in, snapshot)
     return growth

@@ -44,7 +44,7 @@ from etcdmaint.diagnosis.remedies.deletion import (
     why_nospace_blocks_deletion,
     why_undeletable,
 )
-from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import FREE, LEASES, LIVE, OLD, REVOKE_LEASES, UNEXPLAINED, USERS
 
@@ -408,7 +408,7 @@ def _worth_deleting(space: SpaceAnalysis, excess: Evidence) -> float:
     else free half of the group. A group that is wholly disposable is exempt. This does not decide whether a
     deletion is advised at all: one of unknown gain, or of leases or users, is advised regardless.
     """
-    ends_it = space.unreclaimable_bytes - NEARLY_FULL * space.quota
+    ends_it = space.unreclaimable_bytes - NEARLY_FULL_SHARE * space.quota
     leaves_room = _bytes_above_target(space)
     return max(ends_it, min(leaves_room, (group_bytes(excess) or 0) / 2))
 
@@ -425,7 +425,7 @@ def _against_excess(space: SpaceAnalysis, excess: Evidence) -> list[Step]:
     gains = [each.gain for each in steps if Effect.DELETES in each.effect]
     # Keep the steps if the deletion's gain is unknown, or brings etcd down to 80 % of the quota.
     if gains and (
-        not gains[0] or space.unreclaimable_bytes - gains[0] <= NEARLY_FULL * space.quota
+        not gains[0] or space.unreclaimable_bytes - gains[0] <= NEARLY_FULL_SHARE * space.quota
     ):
         return steps
     count = _count(facts, "To find what can be deleted, count what etcd holds", Role.FOLLOW_UP)

@@ -30,7 +30,7 @@ from etcdmaint.diagnosis.remedies.defrag_steps import advised_run
 from etcdmaint.diagnosis.remedies.deletion import why_nospace_blocks_deletion
 from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps, is_disposable, prefix_in_etcd
 from etcdmaint.etcd.raft_log import WAL_SEGMENT_BYTES
-from etcdmaint.health.room.quota import NEARLY_FULL, has_room
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
 from etcdmaint.host.installer import EtcdInstaller, Server
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import OLD
@@ -44,7 +44,7 @@ _WHAT_IS_LEFT = "See what is left to do, and how to give the space back:"
 def exiting_server(space: SpaceAnalysis) -> EtcdInstaller | None:
     """Return the installer if this file is what keeps its server from starting."""
     installer = space.facts.installer
-    is_full = space.facts.is_stopped and space.member.usage > NEARLY_FULL
+    is_full = space.facts.is_stopped and space.member.usage > NEARLY_FULL_SHARE
     return installer if installer and installer.server and is_full else None
 
 
@@ -59,7 +59,11 @@ def while_down(space: SpaceAnalysis) -> tuple[Step, ...]:
     cause = cause_of(started)
     usual_steps = space_steps.while_full(started, cause)
     installer = facts.installer
-    if installer and installer.server and has_room(space.member.db_size, space.member.quota):
+    if (
+        installer
+        and installer.server
+        and is_well_below_quota(space.member.db_size, space.member.quota)
+    ):
         return tuple(
             _as_sequence(_start_with_room(space, installer.name, installer.server), Role.CURE)
         )
@@ -142,7 +146,7 @@ def _quota_that_fits(space: SpaceAnalysis) -> int:
     """Return the usual larger quota, or on a tight disk the least in which the file has room."""
     usual = cures.larger_quota(space.facts)
     # The file may take 80 % of it. The two minus signs round up to a whole MiB.
-    least = -int(-max(space.size, space.quota) / NEARLY_FULL // (1 << 20)) << 20
+    least = -int(-max(space.size, space.quota) / NEARLY_FULL_SHARE // (1 << 20)) << 20
     return min(usual, least) if _missing_room(space, usual) else usual
 
 
@@ -215,7 +219,7 @@ def _rescue_if_armed(facts: Facts) -> Step:
 
 def _bytes_to_delete(space: SpaceAnalysis) -> float:
     """Return the bytes that a deletion has to free for the present quota to suffice."""
-    return space.unreclaimable_bytes - NEARLY_FULL * space.quota
+    return space.unreclaimable_bytes - NEARLY_FULL_SHARE * space.quota
 
 
 def _stop_writer(facts: Facts, cause: SpaceCause) -> Iterator[Step]:

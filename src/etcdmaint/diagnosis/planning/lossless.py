@@ -16,7 +16,7 @@ from etcdmaint.diagnosis.remedies.defrag_steps import leader_has_room
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.target import RENEW_DEADLINE_SECONDS
 from etcdmaint.health.room.fit import disk_need
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 
 
 def defragmentation_suffices(space: SpaceAnalysis) -> bool:
@@ -24,7 +24,7 @@ def defragmentation_suffices(space: SpaceAnalysis) -> bool:
     facts = space.facts
     if space.armed or not space.is_nearly_full or (facts.silent and not facts.accept_down):
         return False
-    full = (each for each in facts.measured if each.usage > NEARLY_FULL)
+    full = (each for each in facts.measured if each.usage > NEARLY_FULL_SHARE)
     return (
         all(SpaceAnalysis(facts, each).is_enough(each.reclaimable or 0) for each in full)
         and _room_lasts(space)
@@ -39,7 +39,7 @@ def _room_lasts(space: SpaceAnalysis) -> bool:
         return False
     if facts.pace is None:
         return True
-    room = NEARLY_FULL * space.member.limit if space.member.limit else 0
+    room = NEARLY_FULL_SHARE * space.member.limit if space.member.limit else 0
     after = replace(facts.pace, room=float(room - (space.member.db_size_in_use or 0)))
     return after.full_in(after.kept.most) >= FAR_SECONDS
 

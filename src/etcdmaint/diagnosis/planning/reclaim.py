@@ -31,7 +31,7 @@ from etcdmaint.diagnosis.remedies.defrag_steps import (
     sparing_leases,
 )
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
 
 _AFTER_DELETION = "Only after a deletion: "
@@ -173,7 +173,9 @@ def _drops_history(space: SpaceAnalysis) -> bool:
     old = space.parts[OLD]
     # Either only dropping history gets the size in use below 80 % of the quota, or history is the larger part
     # of the gain, and the rest is not enough.
-    room_depends_on_it = in_use - old < NEARLY_FULL * comparable_quota(space.member.quota) < in_use
+    room_depends_on_it = (
+        in_use - old < NEARLY_FULL_SHARE * comparable_quota(space.member.quota) < in_use
+    )
     gain_without_history = space.size - space.unreclaimable_bytes - old
     room_depends_on_it |= old > gain_without_history and not space.is_enough(gain_without_history)
     is_needed = room_depends_on_it and space.is_nearly_full and space.reclaiming_suffices
@@ -191,7 +193,7 @@ def _members_to_shrink(space: SpaceAnalysis) -> list[MemberReport]:
     """Return the voters whose files have to shrink. Far from a limit, the writes reuse the free pages."""
     facts = space.facts
     member = space.member
-    if full := [each for each in facts.voters if each.usage > NEARLY_FULL]:
+    if full := [each for each in facts.voters if each.usage > NEARLY_FULL_SHARE]:
         return full
     # `Pace.room` leaves out the free pages if the writes cannot use them.
     is_fragmented = facts.pace and facts.pace.room <= (member.limit or 0) - space.size

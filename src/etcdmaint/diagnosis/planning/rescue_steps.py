@@ -28,7 +28,7 @@ from etcdmaint.diagnosis.remedies.defrag_steps import advised_run, learners_of, 
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.room.quota import NEARLY_FULL, has_room
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
 
 _PROBE = Step(
     "If members restart by themselves, a liveness probe on /health may kill them: it fails under NOSPACE. "
@@ -52,7 +52,9 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
         yield from _plain_etcd(facts)
     # A learner's file can shrink only once history is dropped. If the bytes in use leave room in the quota,
     # the learners are shrunk first. Otherwise that follows the rescue, which compacts, and is then run again.
-    learners_can_shrink = all(has_room(each.db_size_in_use, each.quota) for each in learners)
+    learners_can_shrink = all(
+        is_well_below_quota(each.db_size_in_use, each.quota) for each in learners
+    )
     yield from shrink_learners(facts, learners if learners_can_shrink else [], Role.PREPARATION)
     lead = "Make etcd accept writes again"
     # A sentence on why a rescue seems to be running, or "". Under NOSPACE, a *ticket* serves as its lock.
@@ -73,7 +75,9 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     if not facts.kubernetes:
         lost = "Current values stay, but old revisions can no longer be read"
     # The rescue first tries to disarm the alarm, and compacts only if that fails.
-    if not facts.file and all(has_room(each.db_size, each.quota) for each in facts.members):
+    if not facts.file and all(
+        is_well_below_quota(each.db_size, each.quota) for each in facts.members
+    ):
         lost = (
             "Every member has room, so history is kept. Only if the alarm stays armed, it is dropped, and old "
             "revisions can no longer be read"
@@ -170,4 +174,4 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
 
 def full_learners(facts: Facts) -> list[MemberReport]:
     """Return the learners whose files take over 80 % of their quota."""
-    return [each for each in learners_of(facts) if each.usage > NEARLY_FULL]
+    return [each for each in learners_of(facts) if each.usage > NEARLY_FULL_SHARE]

@@ -36,7 +36,7 @@ from etcdmaint.diagnosis.planning.causes import cause_of
 from etcdmaint.diagnosis.planning.rescue_steps import rescue_steps
 from etcdmaint.diagnosis.remedies import cures, writers
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.storage.account import OLD, UNEXPLAINED
 
 _ON_HOLD = (
@@ -97,7 +97,7 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
     facts = space.facts
     member = space.member
     parts = space.parts
-    limit = NEARLY_FULL * (comparable_quota(member.quota) or space.armed * space.size)
+    limit = NEARLY_FULL_SHARE * (comparable_quota(member.quota) or space.armed * space.size)
     in_use = member.db_size_in_use or 0
     # The bytes in use that another member does not need for the same data.
     surplus = parts.get(SURPLUS, 0)

@@ -37,7 +37,7 @@ from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.diagnosis.model.pace import USUAL_INTERVAL
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.filling import seconds_that_fit
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.host.installer import EtcdInstaller
 from etcdmaint.quantities import format_duration, format_list, format_size, rough_duration
 
@@ -109,7 +109,7 @@ def _fitting_retention(facts: Facts) -> float:
     live = _live_bytes(facts)
     # History may fill etcd up to 80 %. With much live data, it may take half of what is left.
     fits = seconds_that_fit(
-        max(float(NEARLY_FULL * size) - live, (size - live) / 2), _history_rate(facts)
+        max(float(NEARLY_FULL_SHARE * size) - live, (size - live) / 2), _history_rate(facts)
     )
     return max((each for each in _RETENTIONS if _INTERVALS * each <= fits), default=_RETENTIONS[0])
 
@@ -178,7 +178,7 @@ def history_steps(facts: Facts, *, is_pressing: bool) -> Iterator[Step]:
     if enlarge := volume.instead_of_quota(facts, "If the writes must go on", Role.PREVENTION):
         yield enlarge
         return
-    if pace and pace.history_rate and _needed_bytes(facts) > NEARLY_FULL * _size_limit(facts):
+    if pace and pace.history_rate and _needed_bytes(facts) > NEARLY_FULL_SHARE * _size_limit(facts):
         yield raise_quota_step(facts, "If the writes must go on", Role.PREVENTION)
     relies_on_protection = facts.protected is None and retention > _fitting_retention(facts)
     if is_pressing or burst or relies_on_protection:

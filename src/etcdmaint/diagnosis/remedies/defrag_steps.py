@@ -155,7 +155,7 @@ def _transfer_decision(facts: Facts, leader: MemberReport, freed: int) -> RunChe
         coming_history = max(0, pace.history_rate * pace.kept.least - pace.history + freed)
     transfer = TransferInputs(
         # A person does not repeat a transfer as a schedule does.
-        leases=facts.lease_sample and replace(facts.lease_sample, moved_ago=None),
+        leases=facts.lease_sample and replace(facts.lease_sample, seconds_since_transfer=None),
         file_full_in=facts.full_in if is_fragmented and facts.full_in is not None else math.inf,
         may_stay=True,
         history=coming_history,

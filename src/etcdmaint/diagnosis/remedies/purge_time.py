@@ -64,7 +64,7 @@ def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionCount:
         return CompactionCount()
     # All other values count as being of the same size.
     value_size = max(1, size // number)
-    values = ValueSizes.of([(value_size, facts.live / value_size)])
+    values = ValueSizes.from_size_counts([(value_size, facts.live / value_size)])
     deletions = DeletionsNeedingRoom(number, size, size)
     shrunk = QuotaUsage(facts.live, member.quota, member.quota - facts.live, values)
     count = count_compactions(shrunk, deletions, MIN_CRITICAL_HISTORY_SECONDS)
@@ -72,6 +72,6 @@ def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionCount:
     # A full file is made smaller first.
     if file >= member.quota or any(each.alarms for each in facts.members):
         return count
-    present = replace(shrunk, spare=member.quota - file)
+    present = replace(shrunk, bytes_below_quota=member.quota - file)
     most = count_compactions(present, deletions, MIN_CRITICAL_HISTORY_SECONDS).most
     return replace(count, most=max(count.most, most), history=MIN_CRITICAL_HISTORY_SECONDS)

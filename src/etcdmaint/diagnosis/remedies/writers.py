@@ -318,7 +318,7 @@ def next_fill_warning(survey: Survey, target: Target, history: int) -> str:
 
     `history` is the bytes of the old revisions. Their mean stands for a raft entry.
     """
-    observation = replace(survey.observation, metrics=survey.latest.members)
+    observation = replace(survey.observation, metrics=survey.latest_scrape.members)
     quota = smallest_quota(survey.quota(each.id) for each in observation.members)
     head = max((status.header.revision for _, _, status in survey.answers()), default=0)
     kept = head - (survey.compacted_revision or 0)

@@ -11,11 +11,11 @@ from etcdmaint.api.connection import ConnectionCondition
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.defrag.checks.unchecked import PROBES_UNKNOWN, unchecked
 from etcdmaint.etcd.target import Target
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.kube.client import Json
 
 
-def describe_unchecked(target: Target, observation: Observation, *, probes_unknown: bool) -> str:
+def describe_unchecked(target: Target, observation: ClusterStatus, *, probes_unknown: bool) -> str:
     """Return a sentence for each check that cannot be made, with the setting that would enable it."""
     # /metrics that have been readable are only late, which is no lack of a setting.
     blind = [

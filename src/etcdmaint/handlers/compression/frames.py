@@ -46,7 +46,7 @@ from etcdmaint.handlers.compression.controller import (
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.health.room.fit import can_hold
+from etcdmaint.health.room.fit import keeps_headroom
 from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
 from etcdmaint.kube.client import Json, NotFound
 from etcdmaint.kube.resources import ObjectRef
@@ -364,4 +364,4 @@ async def _reversible(cluster: ClusterClient, target: Target, growth: int) -> Co
         usage = await quota_usage(cluster, target.quota_bytes)
     except ClusterNotHealthy as error:
         return Condition(None, error.reason, str(error))
-    return reversible(AuditStatus(reversible=can_hold(usage, growth)))
+    return reversible(AuditStatus(reversible=keeps_headroom(usage, growth)))

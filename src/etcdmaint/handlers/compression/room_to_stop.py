@@ -15,7 +15,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.handlers.compression.audit import background_scanner
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.health.room.fit import can_hold
+from etcdmaint.health.room.fit import keeps_headroom
 from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from etcdmaint.storage.room.quota_usage import quota_usage
@@ -65,6 +65,6 @@ class RoomToStop:
             usage = await quota_usage(cluster, quota)
         except ClusterNotHealthy as error:
             return f"It is not known whether the values fit uncompressed: {error}"
-        if can_hold(usage, self._growth):
+        if keeps_headroom(usage, self._growth):
             return ""
         return "The values do not fit uncompressed: raise --quota-backend-bytes, or delete objects"

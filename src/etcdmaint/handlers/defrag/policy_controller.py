@@ -50,7 +50,7 @@ from etcdmaint.handlers.defrag.shared_object import SharedObject
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, is_for_etcd_cluster
-from etcdmaint.health.compacted import NOT_COMPACTING, UNCOMPACTED
+from etcdmaint.health.compacted import NOT_COMPACTING_MESSAGE, UNCOMPACTED_MESSAGE
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import (
     Conflict,
@@ -263,7 +263,7 @@ class PolicyController(Controller[PolicyState]):
             state.sampled = self._deps.clock.monotonic()
             if (when := _when(state)) is not None:
                 # `compacting` is None if the cluster's object does not ask this operator to compact.
-                hint = UNCOMPACTED if found.compacting is None else NOT_COMPACTING
+                hint = UNCOMPACTED_MESSAGE if found.compacting is None else NOT_COMPACTING_MESSAGE
                 state.hint = "" if compacted or when.get("noSpace") is False else hint
             if when is not None or any(each.no_space for each in state.samples):
                 state.changed.set()

@@ -30,7 +30,7 @@ from etcdmaint.handlers.runtime.connection_pool import SharedConnection
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.compacted import CompactionObserver
 from etcdmaint.health.measurement import Measurement, unreachable
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.survey import Survey
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.kube.targets.pod_hosts import PodHosts
@@ -235,12 +235,12 @@ class EtcdMonitor:
     ) -> tuple[Survey, Measurement]:
         """Take one survey. If a member does not answer, have everything read again next time."""
         survey, measurement = await self._surveyor.measure(client, target, compaction_gap)
-        if survey.silent:
+        if survey.members_without_status:
             self.distrust()
         return survey, measurement
 
     @property
-    def observation(self) -> Observation | None:
+    def observation(self) -> ClusterStatus | None:
         """What the last measurement that reached etcd has seen."""
         return self._surveyor.observation
 

@@ -23,7 +23,7 @@ from etcdmaint.handlers.monitor.scrape_history import ScrapeHistory
 from etcdmaint.health.check_result import Check
 from etcdmaint.health.compacted import CompactionObserver, compacted_revision_in
 from etcdmaint.health.measurement import Measurement, measurement_of
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.outdated import is_scrape_outdated
 from etcdmaint.health.restore_detection import RestoreDetector, answers_in
 from etcdmaint.health.room.hosts import hosts_of
@@ -62,7 +62,7 @@ class Surveyor:
     observer of how far etcd is compacted.
 
     A scrape also happens without an earlier survey, after `expire_scrape`, and if a survey shows that the last
-    one is outdated. A survey's `latest` is its scrape, and `earlier` an older one to compare that with.
+    one is outdated. A survey's `latest_scrape` is its scrape, and `earlier_scrape` an older one to compare that with.
     """
 
     def __init__(
@@ -106,11 +106,11 @@ class Surveyor:
         self._scrapes = ScrapeHistory()
 
     @property
-    def observation(self) -> Observation | None:
+    def observation(self) -> ClusterStatus | None:
         """What the last survey has seen, with the latest /metrics. Most surveys read none themselves."""
         if self._survey is None:
             return None
-        return replace(self._survey.observation, metrics=self._survey.latest.members)
+        return replace(self._survey.observation, metrics=self._survey.latest_scrape.members)
 
     def forget_if_restored(self, survey: Survey) -> bool:
         """Return whether the survey shows a restore from a backup. If so, drop what was known before."""
@@ -132,7 +132,9 @@ class Surveyor:
             survey = self._record_scrape(survey, now)
             await self._observe_compaction(client, survey, target.kubernetes_prefix)
         survey = replace(
-            survey.with_disks(target), compacted=self._witness.seen, compaction_gap=compaction_gap
+            survey.with_disks(target),
+            compaction_evidence=self._witness.evidence,
+            compaction_gap_seconds=compaction_gap,
         )
         previous = self._survey
         self._survey = survey
@@ -143,7 +145,7 @@ class Surveyor:
             and previous.observation.members == survey.observation.members
         )
         measurement = measurement_of(
-            survey, of_same_metrics=self._checks if has_same_metrics else ()
+            survey, reusable_checks=self._checks if has_same_metrics else ()
         )
         measurement.hosts = hosts_of(target, survey.observation)
         self._checks = measurement.checks
@@ -178,7 +180,7 @@ class Surveyor:
             now=self._clock.now().timestamp(),
             timeout=self._timeout,
         )
-        return replace(survey, latest=latest), True
+        return replace(survey, latest_scrape=latest), True
 
     def _is_scrape_outdated(self, survey: Survey) -> bool:
         """Return whether a restart, defragmentation or compaction has made the last scrape outdated."""
@@ -190,8 +192,8 @@ class Surveyor:
         """Store the survey's new scrape, and return the survey with an earlier one to compare it with."""
         self._compacted_since_scrape = False
         self._scraped_at = now
-        earlier, latest = self._scrapes.add(survey.latest)
-        return replace(survey, latest=latest, earlier=earlier)
+        earlier, latest = self._scrapes.add(survey.latest_scrape)
+        return replace(survey, latest_scrape=latest, earlier_scrape=earlier)
 
     async def _observe_compaction(self, client: ClusterClient, survey: Survey, prefix: str) -> None:
         """Find out how far etcd is compacted: from the new scrape, or else by a read at an old revision."""
@@ -199,8 +201,8 @@ class Surveyor:
         if not revisions:
             return
         head = max(revisions.values())
-        if (compacted := compacted_revision_in(survey.latest.members.values())) is not None:
-            self._witness.record(compacted, head, survey.latest.at)
+        if (compacted := compacted_revision_in(survey.latest_scrape.members.values())) is not None:
+            self._witness.record(compacted, head, survey.latest_scrape.at)
         elif survey.read_error is None:
             try:
                 voters = voter_clients(client)
@@ -208,7 +210,7 @@ class Surveyor:
                     voters[member_id] for member_id in revisions if member_id in voters
                 ]:
                     key = _health_key(prefix)
-                    await self._witness.poll(answering[0], key, head, survey.latest.at)
+                    await self._witness.poll(answering[0], key, head, survey.latest_scrape.at)
             except PermissionDenied:
                 self._witness.forget()
             except EtcdError as error:

@@ -2,11 +2,11 @@
 
 `checklist.run_checks` calls each function that takes a `Survey`.
 
-`survey.silent` are the members that gave no status, and `survey.unmeasured` the same without learners that have
-never started. `unless_missing` passes a check, unless there are such members: it is then "not checked".
+`survey.members_without_status` are the members that gave no status, and `survey.measurable_without_status` the same without learners that have
+never started. `passed_if_all_answered` passes a check, unless there are such members: it is then "not checked".
 
-`survey.answers()` yields (ID, name, status) of the members that gave a status. `survey.earlier` and
-`survey.latest` are two scrapes of /metrics. A failure that is not *urgent* can wait for working hours.
+`survey.answers()` yields (ID, name, status) of the members that gave a status. `survey.earlier_scrape` and
+`survey.latest_scrape` are two scrapes of /metrics. A failure that is not *urgent* can wait for working hours.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import Check, CheckName
 from etcdmaint.health.consistency import Comparison
 from etcdmaint.health.defragmenting import may_be_blocked
-from etcdmaint.health.observation import START_LAG, Observation, leadership_objections
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.observation import START_LAG_ENTRIES, ClusterStatus, leadership_objections
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_count, format_size, rough_duration
 
@@ -42,10 +42,10 @@ class ArmedAlarm:
         return self.member or f"{self.member_id:016x}, which is not in the member list"
 
 
-def armed_alarms(seen: Observation) -> tuple[ArmedAlarm, ...]:
+def armed_alarms(observation: ClusterStatus) -> tuple[ArmedAlarm, ...]:
     """Return every alarm. One that outlives its member still stops all writes."""
-    names = {member.id: seen.name(member.id) for member in seen.members}
-    armed = (ArmedAlarm(a.kind, a.member_id, names.get(a.member_id)) for a in seen.alarms)
+    names = {member.id: observation.name(member.id) for member in observation.members}
+    armed = (ArmedAlarm(a.kind, a.member_id, names.get(a.member_id)) for a in observation.alarms)
     return tuple(sorted(armed, key=lambda each: (each.alarm, each.owner)))
 
 
@@ -59,7 +59,7 @@ def same_data(survey: Survey) -> Check:
 def same_hashes(survey: Survey) -> Check:
     """Check that all members have the same HashKV at one revision."""
     return _compared(
-        CheckName.SAME_HASHES, survey.hashes, "no member's hash differs from another's"
+        CheckName.SAME_HASHES, survey.hash_comparison, "no member's hash differs from another's"
     )
 
 
@@ -99,7 +99,7 @@ def members(survey: Survey) -> Check:
     observation = survey.observation
     faults = []
     urgent = False
-    for member in survey.silent:
+    for member in survey.members_without_status:
         metrics = observation.metrics.get(member.id)
         if metrics and metrics.defrag_inflight:
             faults.append(f"{member} is being defragmented")
@@ -120,11 +120,11 @@ def leader(survey: Survey) -> Check:
     """Check that the voters agree on one leader in one term."""
     observation = survey.observation
     # At least one voter has answered.
-    if any(observation.voices()):
+    if any(observation.voter_statuses()):
         for _, why in leadership_objections(observation):
             return CheckName.LEADER.failed(why)
-    return CheckName.LEADER.unless_missing(
-        survey.unmeasured, f"{observation.name(observation.leader)} leads"
+    return CheckName.LEADER.passed_if_all_answered(
+        survey.measurable_without_status, f"{observation.name(observation.leader)} leads"
     )
 
 
@@ -134,12 +134,12 @@ def raft_lag(survey: Survey) -> Check:
     behind = [
         f"{name} is {lag} raft entries behind"
         for _, name, status in survey.answers()
-        if (lag := committed - status.raft_applied_index) > START_LAG
+        if (lag := committed - status.raft_applied_index) > START_LAG_ENTRIES
     ]
     if behind := behind or list(_stuck(survey)):
         return CheckName.RAFT_LAG.failed("; ".join(behind))
-    fine = f"no member is more than {START_LAG} raft entries behind"
-    return CheckName.RAFT_LAG.unless_missing(survey.unmeasured, fine)
+    fine = f"no member is more than {START_LAG_ENTRIES} raft entries behind"
+    return CheckName.RAFT_LAG.passed_if_all_answered(survey.measurable_without_status, fine)
 
 
 def _stuck(survey: Survey) -> Iterator[str]:
@@ -147,11 +147,13 @@ def _stuck(survey: Survey) -> Iterator[str]:
 
     With few writes, a member that has stopped is only a few entries behind, so the lag does not show it.
     """
-    seconds = survey.latest.at - survey.earlier.at
-    earlier = (each.proposals_applied or 0 for each in survey.earlier.members.values() if each)
+    seconds = survey.latest_scrape.at - survey.earlier_scrape.at
+    earlier = (
+        each.proposals_applied or 0 for each in survey.earlier_scrape.members.values() if each
+    )
     reached = max(earlier, default=0) if seconds >= _STUCK_SECONDS else 0
     for member_id, name, status in survey.answers():
-        metrics = survey.latest.members.get(member_id)
+        metrics = survey.latest_scrape.members.get(member_id)
         if metrics and max(metrics.proposals_applied or 0, status.raft_applied_index) < reached:
             yield f"{name} has not applied what another member had {rough_duration(seconds)} earlier"
 
@@ -165,14 +167,15 @@ def space(survey: Survey) -> Check:
         if (quota := survey.quota(member_id)) is None:
             unknown.append(name)
         # The file is above 80 % of the quota. A negative quota means none.
-        elif 0 < NEARLY_FULL * quota < status.db_size:
+        elif 0 < NEARLY_FULL_SHARE * quota < status.db_size:
             full.append(f"{name} has {format_size(status.db_size)} of {format_size(quota)}")
         if (disk := survey.disks.get(member_id)) and disk.is_nearly_full(quota):
-            full.append(f"{name} has {disk.shortage}")
+            full.append(f"{name} has {disk.free_space_text}")
     if full:
         return check.failed("; ".join(full))
     if unknown:
         return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
-    return check.unless_missing(
-        survey.unmeasured, f"no file is above {NEARLY_FULL * 100}% of its quota"
+    return check.passed_if_all_answered(
+        survey.measurable_without_status,
+        f"no file is above {NEARLY_FULL_SHARE * 100}% of its quota",
     )

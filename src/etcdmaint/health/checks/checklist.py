@@ -40,13 +40,13 @@ _CHECKS = (
 )
 
 
-def run_checks(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> tuple[Check, ...]:
+def run_checks(survey: Survey, *, reusable_checks: Sequence[Check] = ()) -> tuple[Check, ...]:
     """Return the result of every check, the gravest first.
 
-    `of_same_metrics` is an earlier result for a survey with the same scrapes and members. The checks that
+    `reusable_checks` is an earlier result for a survey with the same scrapes and members. The checks that
     read nothing else are copied from it.
     """
     return tuple(
-        of_same_metrics[position] if of_same_metrics and check in _OF_METRICS else check(survey)
+        reusable_checks[position] if reusable_checks and check in _OF_METRICS else check(survey)
         for position, check in enumerate(_CHECKS)
     )

@@ -1,6 +1,6 @@
 """Checks how the cluster is set up: quotas, releases, compaction and voters. Pure.
 
-`unless_missing` passes a check, unless some members gave no status (`survey.unmeasured`): it is then "not
+`passed_if_all_answered` passes a check, unless some members gave no status (`survey.measurable_without_status`): it is then "not
 checked". `survey.compacted` is what repeated surveys have shown of the compaction, and is None for a single
 survey.
 """
@@ -11,21 +11,21 @@ from dataclasses import replace
 
 from etcdmaint.health.check_result import Check, CheckName
 from etcdmaint.health.compacted import (
-    before_any_seen,
     compacted_revision_in,
     judge_by_metrics,
     judge_by_reads,
     judge_history,
+    unchecked_if_long_history,
 )
 from etcdmaint.health.survey import Survey
-from etcdmaint.health.versions import Action, find_data_defects, find_hazards, parse_version
+from etcdmaint.health.versions import HazardAction, find_data_defects, find_hazards, parse_version
 from etcdmaint.quantities import format_part_of_whole, format_size
 
 
 def same_quota(survey: Survey) -> Check:
     """Check that all members have the same quota: the smallest one stops the writes of all."""
     check = CheckName.SAME_QUOTA
-    if len(survey.measurable) > 1:
+    if len(survey.measurable_members) > 1:
         # One quota that the user gave for all does not show that they are the same.
         survey = replace(survey, quota_bytes=None)
     quotas = {name: survey.quota(member_id) for member_id, name, _ in survey.answers()}
@@ -37,7 +37,7 @@ def same_quota(survey: Survey) -> Check:
         return check.failed(f"the quotas differ: {listing}")
     if unknown := [name for name in quotas if name not in known_quotas]:
         return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
-    return check.unless_missing(survey.unmeasured, listing)
+    return check.passed_if_all_answered(survey.measurable_without_status, listing)
 
 
 def same_release(survey: Survey) -> Check:
@@ -50,7 +50,7 @@ def same_release(survey: Survey) -> Check:
         return check.failed(f"the releases differ: {listing}", urgent=len(minor_releases) > 1)
     if any(status.downgrade_enabled for _, _, status in survey.answers()):
         return check.failed(f"a downgrade was enabled and has not ended: {listing}", urgent=False)
-    return check.unless_missing(survey.unmeasured, listing)
+    return check.passed_if_all_answered(survey.measurable_without_status, listing)
 
 
 def known_defects(survey: Survey) -> Check:
@@ -61,56 +61,64 @@ def known_defects(survey: Survey) -> Check:
     voter_count = len(survey.observation.voters)
     losses = [text for each in releases for text in find_data_defects(each, voters=voter_count)]
     if hazards or losses:
-        urgent = bool(losses) or any(action is Action.REFUSE for action, _ in hazards)
+        urgent = bool(losses) or any(action is HazardAction.REFUSE for action, _ in hazards)
         return check.failed(". ".join(losses + [text for _, text in hazards]), urgent=urgent)
     if not all(map(parse_version, releases)):
         return check.not_checked("a member's release has no version number")
-    return check.unless_missing(survey.unmeasured, f"none is listed for {', '.join(releases)}")
+    return check.passed_if_all_answered(
+        survey.measurable_without_status, f"none is listed for {', '.join(releases)}"
+    )
 
 
 def compaction(survey: Survey) -> Check:
     """Check that something compacts the history, by /metrics if possible and else by reads."""
-    metrics = [each for each in survey.latest.members.values() if each]
+    metrics = [each for each in survey.latest_scrape.members.values() if each]
     compacted = survey.compacted_revision
     if compacted is None:
         compacted = compacted_revision_in(metrics)
     revision = max((status.header.revision for _, _, status in survey.answers()), default=None)
-    if compacted is None and revision is not None and survey.compacted:
-        return judge_by_reads(survey.compacted, revision)
+    if compacted is None and revision is not None and survey.compaction_evidence:
+        return judge_by_reads(survey.compaction_evidence, revision)
     if compacted is None or revision is None:
         return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
     compacted_at = max((each.last_compaction_unix_time or 0 for each in metrics), default=0)
     compacted_at = compacted_at or _compacted_after(survey, compacted)
     idle_since = compacted_at or _uncompacted_since(survey, compacted)
     keys = max((each.keys or 0 for each in metrics), default=0)
-    if survey.compacted:
-        gap = survey.compaction_gap
+    if survey.compaction_evidence:
+        gap = survey.compaction_gap_seconds
         check = judge_by_metrics(
-            survey.compacted, revision, survey.latest.at, idle_since, keys, gap
+            survey.compaction_evidence, revision, survey.latest_scrape.at, idle_since, keys, gap
         )
     else:
-        idle = survey.latest.at - idle_since if idle_since else None
+        idle = survey.latest_scrape.at - idle_since if idle_since else None
         check = judge_history(
             revision - max(compacted, 0), idle, never_compacted=compacted <= 0, keys=keys
         )
     # The result stands if etcd was never compacted, or a compaction's time is known, or one was noticed
-    # (`advanced`). Otherwise a long history does not pass, since nothing shows that a compactor still runs.
-    if compacted <= 0 or compacted_at or (survey.compacted and survey.compacted.advanced):
+    # (`saw_compaction`). Otherwise a long history does not pass, since nothing shows that a compactor still runs.
+    if (
+        compacted <= 0
+        or compacted_at
+        or (survey.compaction_evidence and survey.compaction_evidence.saw_compaction)
+    ):
         return check
-    return before_any_seen(check, revision - compacted)
+    return unchecked_if_long_history(check, revision - compacted)
 
 
 def _compacted_after(survey: Survey, compacted: int) -> float:
     """Return the time of the earlier scrape if there was a compaction after it; else 0."""
-    earlier = [each.compacted_revision for each in survey.earlier.members.values() if each]
-    return survey.earlier.at if max(filter(None, earlier), default=compacted) < compacted else 0
+    earlier = [each.compacted_revision for each in survey.earlier_scrape.members.values() if each]
+    return (
+        survey.earlier_scrape.at if max(filter(None, earlier), default=compacted) < compacted else 0
+    )
 
 
 def _uncompacted_since(survey: Survey, compacted: int) -> float:
     """Return a time since which nothing was compacted, for members that report no such time; 0 if unknown."""
     # A restart forgets the time: then there was none since the oldest start. etcd 3.4 never reports it.
     usable_metrics = (
-        survey.latest.members.get(member_id)
+        survey.latest_scrape.members.get(member_id)
         for member_id, _, status in survey.answers()
         if compacted <= 0 or (parse_version(status.version) or ()) >= (3, 5)
     )

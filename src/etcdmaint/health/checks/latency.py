@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 
 from etcdmaint.etcd.metrics import DurationHistogram, MemberMetrics
 from etcdmaint.health.check_result import Check, CheckName
-from etcdmaint.health.checks.readings import Readings, of_each, readings
+from etcdmaint.health.checks.readings import MemberReadings, check_each_member, readings
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_list
 
@@ -29,20 +29,20 @@ _RECOVERED = 240.0
 class Slowness:
     """How slow a member is, or was if `is_over`.
 
-    `figure` describes the measurement. `excess` is its mean divided by the limit. `others` names further
+    `description` describes the measurement. `mean_to_limit_ratio` is its mean divided by the limit. `others` names further
     members that are slow.
     """
 
     member: str
-    figure: str
-    excess: float
+    description: str
+    mean_to_limit_ratio: float
     urgent: bool = False
     is_over: bool = False
     others: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         also = f". It also affects {format_list(self.others)}" if self.others else ""
-        return f"{self.member}: {self.figure}{also}"
+        return f"{self.member}: {self.description}{also}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,19 +57,19 @@ class Latency:
 
     def check(self, survey: Survey) -> Check:
         """Return the result of this kind's check for all members."""
-        return of_each(self.name, survey, self._judge)
+        return check_each_member(self.name, survey, self._judge)
 
-    def slowness(self, member: Readings) -> Slowness | None:
+    def slowness(self, member: MemberReadings) -> Slowness | None:
         """Return how slow a member is or was; None if it is not slow, or has recovered long enough ago."""
         total, recent = self._measured(member)
         if total is None:
             return None
         if recent and _exceeds(recent, self.limit):
-            return self._slow(member, recent, member.recently)
+            return self._slow(member, recent, member.recent_period_text)
         if not _exceeds(total, self.limit) or (recent and member.seconds >= _RECOVERED):
             return None
         # Only the operations since the start are slow. It remains to decide whether that is over.
-        slowness_since_start = self._slow(member, total, member.since_start)
+        slowness_since_start = self._slow(member, total, member.since_start_text)
         if recent:
             # It is over if at most 1 % of the recent ones were slow. If they are few, their mean must be low
             # too.
@@ -84,17 +84,17 @@ class Latency:
             else slowness_since_start
         )
 
-    def _slow(self, member: Readings, durations: DurationHistogram, when: str) -> Slowness:
+    def _slow(self, member: MemberReadings, durations: DurationHistogram, when: str) -> Slowness:
         urgent = _is_mostly_slow(durations, self.limit) or _exceeds(durations, self.urgent_limit)
         excess = durations.seconds / durations.count / self.limit
         return Slowness(member.name, self._describe(durations, when), excess, urgent)
 
     def _measured(
-        self, member: Readings
+        self, member: MemberReadings
     ) -> tuple[DurationHistogram | None, DurationHistogram | None]:
         """Return the histograms of all operations and of the recent ones; None for an empty one."""
-        total = self.histogram(member.now)
-        before = self.histogram(member.before)
+        total = self.histogram(member.latest_metrics)
+        before = self.histogram(member.earlier_metrics)
         if total is None or total.count <= 0:
             return None, None
         return total, total.since(before) if before and total.count > before.count else None
@@ -105,12 +105,12 @@ class Latency:
         text = f"{when}, {durations.count} {self.what} took {mean:.1f} ms on average"
         return f"{text}, at least {slow} of them over {1000 * self.limit:g} ms" if slow else text
 
-    def _judge(self, member: Readings) -> Check | None:
+    def _judge(self, member: MemberReadings) -> Check | None:
         total, recent = self._measured(member)
         if total is None:
             return None
-        text = f"{member.name}: {self._describe(total, member.since_start)}"
-        text += f" ({self._describe(recent, member.recently)})" if recent else ""
+        text = f"{member.name}: {self._describe(total, member.since_start_text)}"
+        text += f" ({self._describe(recent, member.recent_period_text)})" if recent else ""
         if (slow := self.slowness(member)) is None:
             return self.name.passed(text)
         text += ", so it was slow earlier and is not now" if slow.is_over and recent else ""
@@ -131,7 +131,9 @@ def slowest_disk(survey: Survey) -> Slowness | None:
     candidates = (kind.slowness(each) for each in readings(survey) for kind in (FSYNC, COMMIT))
     if not (slow_disks := [each for each in candidates if each]):
         return None
-    worst = max(slow_disks, key=lambda each: (not each.is_over, each.urgent, each.excess))
+    worst = max(
+        slow_disks, key=lambda each: (not each.is_over, each.urgent, each.mean_to_limit_ratio)
+    )
     others = {each.member for each in slow_disks if not each.is_over} - {worst.member}
     return replace(worst, others=tuple(sorted(others)))
 

@@ -4,8 +4,8 @@ A load is no fault: a large cluster has much of each kind. It is named only as t
 that `symptoms.py` has found. Each kind has a threshold from which it stands out, and some have an estimate
 of their memory.
 
-`Readings` has a member's latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
-reading, `before` is empty and `seconds` is 0, so that differences count from the member's start.
+`MemberReadings` has a member's latest metrics (`latest_metrics`), and those from `seconds` earlier (`earlier_metrics`). With only one
+reading, `earlier_metrics` is empty and `seconds` is 0, so that differences count from the member's start.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health.checks.readings import Readings
+from etcdmaint.health.checks.readings import MemberReadings
 from etcdmaint.health.room.next_fill import keeps_log_in_memory
 from etcdmaint.quantities import format_count, format_size, rough_duration
 
@@ -113,10 +113,10 @@ class Traffic:
         return f"at least {count}" if self.misses_calls else str(count)
 
 
-def traffic_of(member: Readings) -> Traffic:
+def traffic_of(member: MemberReadings) -> Traffic:
     """Return a member's traffic: its latest counters minus the earlier ones."""
-    now = member.now.load
-    before = member.before.load
+    now = member.latest_metrics.load
+    before = member.earlier_metrics.load
 
     def added(latest: int | None, earlier: int | None) -> int:
         return max((latest or 0) - (earlier or 0), 0)
@@ -124,10 +124,12 @@ def traffic_of(member: Readings) -> Traffic:
     requests = Counter(now.requests_by_method) - Counter(before.requests_by_method)
     # The applied index goes on across restarts, unlike the counters. So with only one reading, it would count
     # too much, and the counters of `writes` replace it.
-    writes = (member.now.puts, now.deletions, now.leases_granted, now.leases_revoked)
-    applied = added(member.now.proposals_applied, member.before.proposals_applied)
+    writes = (member.latest_metrics.puts, now.deletions, now.leases_granted, now.leases_revoked)
+    applied = added(
+        member.latest_metrics.proposals_applied, member.earlier_metrics.proposals_applied
+    )
     return Traffic(
-        when=member.recently if member.seconds else member.since_start,
+        when=member.recent_period_text if member.seconds else member.since_start_text,
         seconds=max(member.seconds or member.uptime or 0, 1),
         requests=requests,
         applying={
@@ -137,20 +139,20 @@ def traffic_of(member: Readings) -> Traffic:
         sent_bytes=added(now.sent_bytes, before.sent_bytes),
         events=added(now.events, before.events),
         # A snapshot that was under way at the earlier reading may have sent bytes since, too.
-        snapshots=requests["Snapshot"] + (member.before.snapshot_streams or 0),
+        snapshots=requests["Snapshot"] + (member.earlier_metrics.snapshot_streams or 0),
         deletions=added(now.deletions, before.deletions),
         ended_leases=added(now.leases_revoked, before.leases_revoked),
         slow_requests=added(now.slow_requests, before.slow_requests),
         applied=applied if member.seconds else sum(filter(None, writes)),
         cpu_seconds=(now.cpu_seconds or 0) - (before.cpu_seconds or 0),
         ranges=added(now.ranges, before.ranges),
-        misses_calls=member.now.undercounts_grpc_calls,
+        misses_calls=member.latest_metrics.undercounts_grpc_calls,
     )
 
 
-def raft_log_bytes(member: Readings, *, usual: bool = False) -> int:
+def raft_log_bytes(member: MemberReadings, *, usual: bool = False) -> int:
     """Estimate the most memory that the raft log takes; `usual`: if its entries were of ordinary size."""
-    now = member.now
+    now = member.latest_metrics
     entry = (now.put_bytes or 0) // now.puts if now.puts else _USUAL_ENTRY
     # Before etcd 3.6, all entries since the last raft snapshot stay in memory. That is also assumed without a
     # version.
@@ -162,36 +164,38 @@ def raft_log_bytes(member: Readings, *, usual: bool = False) -> int:
     return 2 * entries * (min(entry, _USUAL_ENTRY) if usual else entry)
 
 
-def loads_of(member: Readings) -> list[Load]:
+def loads_of(member: MemberReadings) -> list[Load]:
     """Return the loads that stand out."""
     return [*_resident_loads(member), *_traffic_loads(traffic_of(member), member)]
 
 
-def _resident_loads(member: Readings) -> Iterator[Load]:
+def _resident_loads(member: MemberReadings) -> Iterator[Load]:
     """Yield the loads that a member keeps in memory: watches, connections, leases and a large raft log."""
-    now = member.now.load
-    before = member.before.load
+    now = member.latest_metrics.load
+    before = member.earlier_metrics.load
     watchers = now.watchers or 0
     streams = now.watch_streams or 0
     files = now.open_files or 0
     if streams >= _MANY_STREAMS or watchers >= _MANY_WATCHERS:
         text = f"{watchers} watchers on {streams} watch streams"
         if before.watchers is not None and watchers > before.watchers:
-            text += f", {watchers - before.watchers} more {member.recently}"
+            text += f", {watchers - before.watchers} more {member.recent_period_text}"
         yield Load(LoadKind.WATCHES, text, streams * _STREAM_BYTES + watchers * _WATCHER_BYTES)
     if files - streams >= _MANY_CONNECTIONS:
         text = f"{files} open connections and files"
         yield Load(LoadKind.CONNECTIONS, text, files * _CONNECTION_BYTES)
     if (leases := (now.leases_granted or 0) - (now.leases_revoked or 0)) >= _MANY_LEASES:
-        text = f"at least {leases} leases, for {member.now.keys or 0} keys"
+        text = f"at least {leases} leases, for {member.latest_metrics.keys or 0} keys"
         yield Load(LoadKind.LEASES, text, leases * _LEASE_BYTES)
     if (log := raft_log_bytes(member)) > raft_log_bytes(member, usual=True) + 128 * _MIB:
-        entry = format_size((member.now.put_bytes or 0) // (member.now.puts or 1))
+        entry = format_size(
+            (member.latest_metrics.put_bytes or 0) // (member.latest_metrics.puts or 1)
+        )
         text = f"writes of {entry} on average, which the raft log keeps in memory"
         yield Load(LoadKind.RAFT_LOG, text, log)
 
 
-def _traffic_loads(traffic: Traffic, member: Readings) -> Iterator[Load]:
+def _traffic_loads(traffic: Traffic, member: MemberReadings) -> Iterator[Load]:
     """Yield the loads that stand out in the traffic: reads, events, logins, deletions and requests."""
     seconds = traffic.seconds
     when = traffic.when
@@ -200,8 +204,12 @@ def _traffic_loads(traffic: Traffic, member: Readings) -> Iterator[Load]:
     share_in_memory = min(_LINGER_SECONDS / seconds, 1)
     # etcd counts all bytes together. Each event is taken to be as large as the average write, and each
     # snapshot as the file.
-    event_bytes = traffic.events * (member.now.put_bytes or 0) // (member.now.puts or 1)
-    read_bytes = max(sent - event_bytes - traffic.snapshots * (member.now.db_size or 0), 0)
+    event_bytes = (
+        traffic.events * (member.latest_metrics.put_bytes or 0) // (member.latest_metrics.puts or 1)
+    )
+    read_bytes = max(
+        sent - event_bytes - traffic.snapshots * (member.latest_metrics.db_size or 0), 0
+    )
     bytes_per_read = read_bytes // traffic.reads if traffic.reads else 0
     is_sustained = read_bytes >= _MUCH_SENT * seconds and 10 * bytes_per_read >= _LARGE_ANSWER
     # Either 10 MiB each second in answers of about 100 KiB or more, or 10 MiB in all in answers of 1 MiB or
@@ -212,7 +220,7 @@ def _traffic_loads(traffic: Traffic, member: Readings) -> Iterator[Load]:
         text = f"{what}: it sent {format_size(sent)} for {reads} range requests {when}"
         yield Load(LoadKind.READS, text, round(_COPIES * read_bytes * share_in_memory))
     if traffic.events >= _MANY_EVENTS * seconds or min(event_bytes, sent) >= _MUCH_SENT * seconds:
-        text = f"{traffic.events} events for {member.now.load.watchers} watchers {when}"
+        text = f"{traffic.events} events for {member.latest_metrics.load.watchers} watchers {when}"
         yield Load(LoadKind.EVENTS, text, round(min(event_bytes, sent) * share_in_memory))
     if (logins := traffic.requests["Authenticate"]) >= _MANY_LOGINS * seconds:
         yield Load(LoadKind.LOGINS, f"{traffic.at_least(logins)} logins {when}")
@@ -235,18 +243,18 @@ def _by_method(traffic: Traffic) -> str:
     return f"{total} requests" + (f" ({methods})" if methods else "")
 
 
-def overview(member: Readings) -> Load:
+def overview(member: MemberReadings) -> Load:
     """Return the figures of a member at which no load stands out."""
     traffic = traffic_of(member)
     text = (
         f"{_by_method(traffic)}, {format_size(traffic.sent_bytes)} sent and "
         f"{traffic.cpu_seconds / traffic.seconds:.1f} cores used {traffic.when}; "
-        f"{format_count(member.now.load.watchers or 0, 'watcher')}"
+        f"{format_count(member.latest_metrics.load.watchers or 0, 'watcher')}"
     )
     if member.seconds:
-        reads = traffic.at_most(traffic_of(replace(member, before=MemberMetrics())).reads)
-        sent = format_size(member.now.load.sent_bytes or 0)
-        text += f"; {sent} sent and {reads} range requests {member.since_start}"
+        reads = traffic.at_most(traffic_of(replace(member, earlier_metrics=MemberMetrics())).reads)
+        sent = format_size(member.latest_metrics.load.sent_bytes or 0)
+        text += f"; {sent} sent and {reads} range requests {member.since_start_text}"
     op = max(traffic.applying, key=traffic.applying.__getitem__, default="")
     if op and 10 * traffic.applying[op] > traffic.seconds:
         text += f"; {op} took {rough_duration(traffic.applying[op])} to apply"

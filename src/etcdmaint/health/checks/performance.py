@@ -1,7 +1,7 @@
 """Checks the disks and raft by the members' own metrics. Pure.
 
-A member's `Readings` are its latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
-scrape, `before` is empty and `seconds` is 0. `uptime` is in seconds, or None if unknown.
+A member's `MemberReadings` are its latest metrics (`latest_metrics`), and those from `seconds` earlier (`earlier_metrics`). With only one
+scrape, `earlier_metrics` is empty and `seconds` is 0. `uptime` is in seconds, or None if unknown.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import math
 
 from etcdmaint.health.check_result import Check, CheckName
 from etcdmaint.health.checks.latency import COMMIT, FSYNC, PEERS
-from etcdmaint.health.checks.readings import Readings, of_each, readings
+from etcdmaint.health.checks.readings import MemberReadings, check_each_member, readings
 from etcdmaint.health.survey import Survey
 
 RECENT_SECONDS = 900.0
@@ -42,7 +42,7 @@ def peer_latency(survey: Survey) -> Check:
     return PEERS.check(survey)
 
 
-def _planned_transfers(survey: Survey, observer: Readings) -> tuple[int, int]:
+def _planned_transfers(survey: Survey, observer: MemberReadings) -> tuple[int, int]:
     """Count the transfers of leadership for defragmentations that `observer` has seen: in all, and recently.
 
     A member's transfers count only up to the number of its defragmentations, so transfers for other reasons
@@ -50,8 +50,8 @@ def _planned_transfers(survey: Survey, observer: Readings) -> tuple[int, int]:
     """
     total = recent = 0
     for member in readings(survey):
-        now = member.now
-        before = member.before
+        now = member.latest_metrics
+        before = member.earlier_metrics
         moved = now.leader_transfers or 0
         defragmented = now.defrag_count or 0
         defragmented += now.defrag_inflight or 0
@@ -68,22 +68,22 @@ def leader_changes(survey: Survey) -> Check:
     """Check that the leader changes fewer than four times in 15 minutes, apart from planned transfers."""
     check = CheckName.LEADER_CHANGES
 
-    def judge(member: Readings) -> Check | None:
-        if member.now.leader_changes is None:
+    def judge(member: MemberReadings) -> Check | None:
+        if member.latest_metrics.leader_changes is None:
             return None
         # The first leader that a process learns of is counted too.
-        total = max(member.now.leader_changes - 1, 0)
+        total = max(member.latest_metrics.leader_changes - 1, 0)
         recent = 0
-        text = f"{member.name} saw {total} changes of leader {member.since_start}"
+        text = f"{member.name} saw {total} changes of leader {member.since_start_text}"
         planned, recently_planned = _planned_transfers(survey, member)
-        if member.before.leader_changes is not None:
-            recent = member.now.leader_changes - member.before.leader_changes
-            text += f" ({recent} {member.recently})"
+        if member.earlier_metrics.leader_changes is not None:
+            recent = member.latest_metrics.leader_changes - member.earlier_metrics.leader_changes
+            text += f" ({recent} {member.recent_period_text})"
             recent -= recently_planned
         if planned := min(planned, total):
             text += f", {planned} of them by a transfer for a defragmentation"
             total -= planned
-        if total and any(each.now.undercounts_grpc_calls for each in readings(survey)):
+        if total and any(each.latest_metrics.undercounts_grpc_calls for each in readings(survey)):
             text += (
                 " (etcd 3.6.0 to 3.6.5 may not count transfers, so they can look like elections)"
             )
@@ -95,7 +95,7 @@ def leader_changes(survey: Survey) -> Check:
                 return check.failed(text, urgent=recent >= _LEADER_CHANGES)
         return check.failed(text) if recent >= _LEADER_CHANGES else check.passed(text)
 
-    return of_each(check, survey, judge)
+    return check_each_member(check, survey, judge)
 
 
 def proposals(survey: Survey) -> Check:
@@ -105,18 +105,18 @@ def proposals(survey: Survey) -> Check:
     """
     check = CheckName.PROPOSALS
 
-    def judge(member: Readings) -> Check | None:
-        now = member.now
-        before = member.before
+    def judge(member: MemberReadings) -> Check | None:
+        now = member.latest_metrics
+        before = member.earlier_metrics
         if now.proposals_failed is None or now.proposals_pending is None:
             return None
         failed = now.proposals_failed
         seconds = member.uptime
-        text = f"{member.name} has {now.proposals_pending} pending, and {failed} failed {member.since_start}"
+        text = f"{member.name} has {now.proposals_pending} pending, and {failed} failed {member.since_start_text}"
         if before.proposals_failed is not None:
             failed = failed - before.proposals_failed
             seconds = member.seconds
-            text += f" ({failed} {member.recently})"
+            text += f" ({failed} {member.recent_period_text})"
         waiting = now.proposals_pending and before.proposals_pending
         if waiting and now.proposals_applied == before.proposals_applied:
             return check.failed(f"{text}, and applied none in that time")
@@ -132,4 +132,4 @@ def proposals(survey: Survey) -> Check:
             return check.failed(text, urgent=False)
         return check.passed(text)
 
-    return of_each(check, survey, judge)
+    return check_each_member(check, survey, judge)

@@ -12,49 +12,51 @@ from etcdmaint.quantities import rough_duration
 
 
 @dataclass(frozen=True, slots=True)
-class Readings:
-    """A member's latest metrics (`now`), and those of the same process `seconds` earlier (`before`).
+class MemberReadings:
+    """A member's latest metrics (`latest_metrics`), and those of the same process `seconds` earlier (`earlier_metrics`).
 
-    Without an earlier reading, `before` is empty and `seconds` is 0.
+    Without an earlier reading, `earlier_metrics` is empty and `seconds` is 0.
     """
 
     member_id: int
     name: str
-    now: MemberMetrics
-    before: MemberMetrics
+    latest_metrics: MemberMetrics
+    earlier_metrics: MemberMetrics
     seconds: float
     uptime: float | None
     version: str = ""
 
     @property
-    def recently(self) -> str:
+    def recent_period_text(self) -> str:
         """The time between the readings, in words."""
         return f"in the last {rough_duration(max(self.seconds, 1))}"
 
     @property
-    def since_start(self) -> str:
+    def since_start_text(self) -> str:
         """The life of the process, in words."""
         return "since its start" + (f" {rough_duration(self.uptime)} ago" if self.uptime else "")
 
 
-def readings(survey: Survey) -> Iterator[Readings]:
+def readings(survey: Survey) -> Iterator[MemberReadings]:
     """Yield the readings of every measurable member, ordered by name."""
-    for member in sorted(survey.measurable, key=str):
-        now = survey.latest.members.get(member.id) or MemberMetrics()
-        before = survey.earlier.members.get(member.id)
-        seconds = survey.latest.at - survey.earlier.at
+    for member in sorted(survey.measurable_members, key=str):
+        now = survey.latest_scrape.members.get(member.id) or MemberMetrics()
+        before = survey.earlier_scrape.members.get(member.id)
+        seconds = survey.latest_scrape.at - survey.earlier_scrape.at
         if before is None or before.process_start_unix_time != now.process_start_unix_time:
             before = MemberMetrics()
             seconds = 0.0
         uptime = now.process_start_unix_time and max(
-            survey.latest.at - now.process_start_unix_time, 1.0
+            survey.latest_scrape.at - now.process_start_unix_time, 1.0
         )
         status = survey.observation.status(member.id)
         version = status.version if status else ""
-        yield Readings(member.id, str(member), now, before, seconds, uptime, version)
+        yield MemberReadings(member.id, str(member), now, before, seconds, uptime, version)
 
 
-def of_each(check: CheckName, survey: Survey, judge: Callable[[Readings], Check | None]) -> Check:
+def check_each_member(
+    check: CheckName, survey: Survey, judge: Callable[[MemberReadings], Check | None]
+) -> Check:
     """Call `judge` for every member, and combine the results. `judge` returns None if a metric is missing."""
     results = []
     missing = []

@@ -4,11 +4,11 @@ etcd gives 100 ms (--warning-apply-duration), 80 % of the file descriptors and t
 stream. The alerts in its contrib/mixin give 1 % of the requests. The other limits are our own margins: one slow
 request is never a symptom.
 
-A member's `Readings` are its latest metrics (`now`), and those from `seconds` earlier (`before`). With only one
-scrape, `before` is empty and `seconds` is 0. A `Load` is a kind of work that stands out, such as watches or
+A member's `MemberReadings` are its latest metrics (`latest_metrics`), and those from `seconds` earlier (`earlier_metrics`). With only one
+scrape, `earlier_metrics` is empty and `seconds` is 0. A `Load` is a kind of work that stands out, such as watches or
 large reads, with the memory that it can explain.
 
-`of_each` calls a check's `judge` for every member. The check fails if any member fails, and is otherwise "not
+`check_each_member` calls a check's `judge` for every member. The check fails if any member fails, and is otherwise "not
 checked" if `judge` has returned None for one. A failure that is not *urgent* can wait for working hours.
 """
 
@@ -20,7 +20,7 @@ from statistics import median_low
 from etcdmaint.etcd.metrics import LoadMetrics
 from etcdmaint.health.check_result import Check, CheckName
 from etcdmaint.health.checks.load import Load, LoadKind, loads_of, raft_log_bytes, traffic_of
-from etcdmaint.health.checks.readings import Readings, of_each, readings
+from etcdmaint.health.checks.readings import MemberReadings, check_each_member, readings
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_size
 
@@ -45,10 +45,12 @@ _PENDING_EVENTS = 128
 _MANY_LAGGING = 100
 
 
-def _was_blocked(member: Readings) -> bool:
+def _was_blocked(member: MemberReadings) -> bool:
     """Whether a defragmentation has delayed requests in the time that is judged."""
-    now = member.now
-    return bool(now.defrag_inflight) or (now.defrag_count or 0) > (member.before.defrag_count or 0)
+    now = member.latest_metrics
+    return bool(now.defrag_inflight) or (now.defrag_count or 0) > (
+        member.earlier_metrics.defrag_count or 0
+    )
 
 
 def read_latency(survey: Survey) -> Check:
@@ -66,10 +68,10 @@ def read_latency(survey: Survey) -> Check:
             f"{member.name} takes {1000 * usual:.0f} ms to read one key "
             f"(the median of {len(timed.seconds)} reads)"
         )
-        # `on_the_way` is the part of a read that the network may explain.
-        if usual - timed.on_the_way > SLOW_SECONDS:
+        # `network_seconds` is the part of a read that the network may explain.
+        if usual - timed.network_seconds > SLOW_SECONDS:
             slow.append(text)
-        elif timed.on_the_way > SLOW_SECONDS:
+        elif timed.network_seconds > SLOW_SECONDS:
             far.append(f"even the quickest answer of {member.name} took {timed.round_trip:.1f} s")
         else:
             quick.append(text)
@@ -89,8 +91,8 @@ def slow_requests(survey: Survey) -> Check:
     """
     check = CheckName.SLOW_REQUESTS
 
-    def judge(member: Readings) -> Check | None:
-        if member.now.load.slow_requests is None:
+    def judge(member: MemberReadings) -> Check | None:
+        if member.latest_metrics.load.slow_requests is None:
             return None
         traffic = traffic_of(member)
         slow = traffic.slow_requests
@@ -105,24 +107,24 @@ def slow_requests(survey: Survey) -> Check:
             return check.failed(text, urgent=False)
         return check.passed(text)
 
-    return of_each(check, survey, judge)
+    return check_each_member(check, survey, judge)
 
 
-def _excess(member: Readings) -> int:
+def _excess(member: MemberReadings) -> int:
     """Return the memory beyond what the member's file, its index and an ordinary raft log need."""
-    now = member.now
+    now = member.latest_metrics
     needed = _BASE_BYTES + _FILES * (now.db_size or 0) + _KEY_BYTES * (now.keys or 0)
     return (now.load.resident_bytes or 0) - needed - raft_log_bytes(member, usual=True)
 
 
-def memory_loads(member: Readings) -> list[Load]:
+def memory_loads(member: MemberReadings) -> list[Load]:
     """Return the loads that can each account for over a quarter of the excess memory, the largest first."""
     excess = _excess(member)
     large = (each for each in loads_of(member) if 4 * each.memory > excess > 0)
     return sorted(large, key=lambda each: -each.memory)
 
 
-def _is_steady(member: Readings) -> bool:
+def _is_steady(member: MemberReadings) -> bool:
     """Return whether the watches, connections and leases have grown by at most 1 % in some minutes.
 
     That distinguishes many clients from a leak.
@@ -132,8 +134,8 @@ def _is_steady(member: Readings) -> bool:
         counts = (load.watchers, load.watch_streams, load.open_files, load.leases_granted)
         return sum(filter(None, counts)) - (load.leases_revoked or 0)
 
-    now = resources(member.now.load)
-    before = resources(member.before.load)
+    now = resources(member.latest_metrics.load)
+    before = resources(member.earlier_metrics.load)
     return member.seconds >= _LONG and 100 * (now - before) <= abs(before)
 
 
@@ -145,9 +147,9 @@ def memory(survey: Survey) -> Check:
     """
     check = CheckName.MEMORY
 
-    def judge(member: Readings) -> Check | None:
-        resident = member.now.load.resident_bytes
-        file = member.now.db_size
+    def judge(member: MemberReadings) -> Check | None:
+        resident = member.latest_metrics.load.resident_bytes
+        file = member.latest_metrics.db_size
         if resident is None or file is None:
             return None
         text = f"{member.name} uses {format_size(resident)} of memory for a database of {format_size(file)}"
@@ -162,16 +164,16 @@ def memory(survey: Survey) -> Check:
             return None
         return check.failed(text, urgent=False)
 
-    return of_each(check, survey, judge)
+    return check_each_member(check, survey, judge)
 
 
 def watch_lag(survey: Survey) -> Check:
     """Check that watchers keep up. A new one lags until it has caught up, so both readings have to show it."""
     check = CheckName.WATCH_LAG
 
-    def judge(member: Readings) -> Check | None:
-        now = member.now.load
-        before = member.before.load
+    def judge(member: MemberReadings) -> Check | None:
+        now = member.latest_metrics.load
+        before = member.earlier_metrics.load
         if now.slow_watchers is None:
             return None
         text = (
@@ -184,19 +186,19 @@ def watch_lag(survey: Survey) -> Check:
             return check.failed(text, urgent=lagging >= _MANY_LAGGING)
         return check.passed(text)
 
-    return of_each(check, survey, judge)
+    return check_each_member(check, survey, judge)
 
 
 def open_files(survey: Survey) -> Check:
     """Check that no member has used 80% of its file descriptors, at which etcd logs a warning."""
     check = CheckName.OPEN_FILES
 
-    def judge(member: Readings) -> Check | None:
-        used = member.now.load.open_files
-        limit = member.now.load.max_files
+    def judge(member: MemberReadings) -> Check | None:
+        used = member.latest_metrics.load.open_files
+        limit = member.latest_metrics.load.max_files
         if used is None or not limit:
             return None
         text = f"{member.name} has {used} of at most {limit} connections and files open"
         return check.failed(text) if 5 * used >= 4 * limit else check.passed(text)
 
-    return of_each(check, survey, judge)
+    return check_each_member(check, survey, judge)

@@ -32,7 +32,7 @@ class Probe:
     """A tcpSocket probe: the kernel accepts the connection, whatever the process does."""
 
     @property
-    def budget(self) -> float:
+    def tolerated_seconds(self) -> float:
         """The seconds for which the process may give no answer without being restarted; `inf` for ever.
 
         The first failure may come at once, and the last one a second after its probe began. So 8 failures with
@@ -43,12 +43,12 @@ class Probe:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Probes:
-    """The liveness probes that fail while one member defragments. `found` is None if they are not known.
+    """The liveness probes that fail while one member defragments. `liveness_probes` is None if they are not known.
 
     `api_server` says that an API server runs on the member's node, and is blocked together with it.
     """
 
-    found: tuple[Probe, ...] | None = None
+    liveness_probes: tuple[Probe, ...] | None = None
     api_server: bool = False
     renew_deadline: float | None = None
     """Seconds after which the controller manager there exits, `inf` for never; None if it was not seen."""
@@ -56,12 +56,14 @@ class Probes:
     @property
     def shortest(self) -> Probe | None:
         """The one that fails first, None where none is known to."""
-        return min(self.found or (), key=lambda probe: probe.budget, default=None)
+        return min(
+            self.liveness_probes or (), key=lambda probe: probe.tolerated_seconds, default=None
+        )
 
 
 def pod_probes(pod: Json) -> Probes:
     """The probe of an etcd that runs in a Pod of its own."""
-    return Probes(found=tuple(_liveness(pod, "etcd")))
+    return Probes(liveness_probes=tuple(_liveness(pod, "etcd")))
 
 
 def control_plane_probes(pods: Collection[Json], client_urls: Collection[str]) -> Probes:
@@ -108,7 +110,9 @@ def _probes(members: list[Json], on_node: Collection[Json]) -> Probes:
         renew_deadline_of(f) for p in on_node for f in _flags(p, "kube-controller-manager")
     )
     return Probes(
-        found=tuple(probes), api_server=bool(servers), renew_deadline=min(deadlines, default=None)
+        liveness_probes=tuple(probes),
+        api_server=bool(servers),
+        renew_deadline=min(deadlines, default=None),
     )
 
 

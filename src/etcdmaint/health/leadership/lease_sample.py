@@ -17,10 +17,10 @@ from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.clock import Clock
 from etcdmaint.errors import EtcdError, MessageTooLarge, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.health.backups import BackupState, backup_of
+from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.leadership.leases import Lease, LeasedKey, LeaseSample
-from etcdmaint.health.observation import Observation
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.observation import ClusterStatus
+from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.task_group import TaskGroup
 
 TRANSFER_KEY: Final = b"etcdmaint.io/transfer"
@@ -82,7 +82,11 @@ class LeaseSampler:
         self._sampled_at = 0.0
 
     async def sample(
-        self, leader: MemberClient, observation: Observation, prefix: str, own: Collection[int] = ()
+        self,
+        leader: MemberClient,
+        observation: ClusterStatus,
+        prefix: str,
+        own: Collection[int] = (),
     ) -> LeaseSample:
         """Take a new sample, without our `own` leases. `prefix` is where Kubernetes has its keys."""
         self._sampled = {}
@@ -117,9 +121,11 @@ class LeaseSampler:
             end = self._clock.monotonic() + seconds_left
             if keys == [TRANSFER_KEY]:
                 self._moved_at = end - ttl
-            # A TTL of 0 means that the lease has gone. `unlisted`: it has too many keys for one answer.
+            # A TTL of 0 means that the lease has gone. `has_too_many_keys`: it has too many keys for one answer.
             elif ttl and unlisted:
-                self._sampled[lease_id] = _SampledLease(Lease(ttl=ttl, age=0, unlisted=True), end)
+                self._sampled[lease_id] = _SampledLease(
+                    Lease(ttl=ttl, age=0, has_too_many_keys=True), end
+                )
             elif ttl and keys not in _OWN_KEYS:
                 count = len(keys)
                 # Read at most `values_per_lease` of its keys, evenly spaced.
@@ -134,7 +140,7 @@ class LeaseSampler:
                 )
                 of_kubernetes = all(key.startswith(kubernetes_prefixes) for key in keys)
                 lease = Lease(
-                    ttl=ttl, age=0, size=size, of_kubernetes=of_kubernetes, keys=leased_keys
+                    ttl=ttl, age=0, size=size, is_kubernetes=of_kubernetes, keys=leased_keys
                 )
                 self._sampled[lease_id] = _SampledLease(lease, end)
 
@@ -147,7 +153,8 @@ class LeaseSampler:
             count=len(ids),
             checkpoints=checkpoints,
             interrupted=bool(observation.alarms),
-            snapshots_seen=backup_of(observation.metrics.get(observation.leader)) is BackupState.NO,
+            metrics_show_snapshots=backup_state(observation.metrics.get(observation.leader))
+            is BackupState.NO,
         )
         self._sampled_at = self._clock.monotonic()
         return self._build_sample()
@@ -169,7 +176,7 @@ class LeaseSampler:
                 self._renewed[lease_id] = extended_by
 
         # kube-apiserver never renews a lease, so its own need no second read.
-        unknown = (i for i, each in self._sampled.items() if not each.lease.of_kubernetes)
+        unknown = (i for i, each in self._sampled.items() if not each.lease.is_kubernetes)
         await _for_each([i for i in unknown if i not in self._renewed], read, self._timeout)
         return self._build_sample()
 
@@ -180,17 +187,17 @@ class LeaseSampler:
             replace(
                 each.lease,
                 age=max(0.0, each.lease.ttl - (each.end - sampled_at)),
-                renewed_at=self._renewed.get(lease_id),
+                age_at_renewal=self._renewed.get(lease_id),
             )
             for lease_id, each in self._sampled.items()
         )
         moved_ago = None if self._moved_at is None else sampled_at - self._moved_at
-        return replace(self._cluster_facts, sample=tuple(sample), moved_ago=moved_ago)
+        return replace(self._cluster_facts, sample=tuple(sample), seconds_since_transfer=moved_ago)
 
     def _size_unlisted(self, in_use: int) -> None:
         """Divide the bytes in use that other leases do not explain among those with too many keys to list."""
         unexplained = max(1, in_use - sum(each.lease.size for each in self._sampled.values()))
-        unlisted = [each for each in self._sampled.values() if each.lease.unlisted]
+        unlisted = [each for each in self._sampled.values() if each.lease.has_too_many_keys]
         for each in unlisted:
             each.lease = replace(each.lease, size=unexplained / len(unlisted))
 
@@ -200,7 +207,7 @@ class LeaseSampler:
         for name in names:
             for each in (await leader.range(name, serializable=True, timeout=self._timeout)).kvs:
                 # The mean of 1,000 such values, since several share a page.
-                size = Packer.bytes_of(len(each.key) + len(each.value), 1000) / 1000
+                size = PagePacker.bytes_of(len(each.key) + len(each.value), 1000) / 1000
                 keys.append(LeasedKey(each.create_revision, each.mod_revision, size))
             if sum(key.size for key in keys) > _BYTES_PER_LEASE:
                 break

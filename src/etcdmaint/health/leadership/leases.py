@@ -55,17 +55,17 @@ class LeasedKey:
 class Lease:
     """One sampled lease. `size` is that of its keys, and of those of the leases that it represents.
 
-    `age` counts from its grant, its last renewal or the last change of leader. `renewed_at` is the age at
-    which it was seen to be renewed. kube-apiserver never renews a lease, so its own are `of_kubernetes`.
+    `age` counts from its grant, its last renewal or the last change of leader. `age_at_renewal` is the age at
+    which it was seen to be renewed. kube-apiserver never renews a lease, so its own are `is_kubernetes`.
     """
 
     ttl: int
     age: float
     size: float = 0.0
-    renewed_at: float | None = None
-    of_kubernetes: bool = False
+    age_at_renewal: float | None = None
+    is_kubernetes: bool = False
     keys: tuple[LeasedKey, ...] = ()
-    unlisted: bool = False
+    has_too_many_keys: bool = False
     """Whether it has too many keys to list. Its size is then the most that they can take."""
 
     def created_before(self, revision: int) -> float:
@@ -79,19 +79,19 @@ class Lease:
 class LeaseSample:
     """A `sample` of a cluster's `count` leases, with the estimates that follow from it.
 
-    `checkpoints`: every voter has lease checkpoints on. `moved_ago` is the seconds since our last transfer,
+    `checkpoints`: every voter has lease checkpoints on. `seconds_since_transfer` is the seconds since our last transfer,
     while the keys that it prolonged may remain; else None.
     """
 
     sample: tuple[Lease, ...] = ()
     count: int = 0
     checkpoints: bool = False
-    moved_ago: float | None = None
-    fastest: float = math.inf
+    seconds_since_transfer: float | None = None
+    max_bytes_per_second: float = math.inf
     """The most bytes a second that can be coming now, where the writes were watched."""
     interrupted: bool = False
     """Whether NOSPACE has stopped the flow of keys, which goes on afterwards."""
-    snapshots_seen: bool = True
+    metrics_show_snapshots: bool = True
     """Whether the leader's /metrics would show a client that reads a snapshot."""
 
     @cached_property
@@ -106,12 +106,12 @@ class LeaseSample:
         """The leases with keys that no client is known to keep alive, by their TTL."""
         expiring = {}
         for ttl, group in self._by_ttl.items():
-            not_renewed = [each for each in group if each.size and each.renewed_at is None]
-            renewal_age = max((each.renewed_at or -math.inf) for each in group)
+            not_renewed = [each for each in group if each.size and each.age_at_renewal is None]
+            renewal_age = max((each.age_at_renewal or -math.inf) for each in group)
             # Where some were renewed and none is overdue, the others have not had their renewal yet. One
             # is overdue if it is older than any was at its renewal. kube-apiserver's are never renewed.
             if any(
-                each.of_kubernetes or each.age > renewal_age + _ROUNDING for each in not_renewed
+                each.is_kubernetes or each.age > renewal_age + _ROUNDING for each in not_renewed
             ):
                 expiring[ttl] = not_renewed
         return expiring
@@ -143,7 +143,8 @@ class LeaseSample:
             # A flow goes on in the later half. A batch does not, nor do the Events of a restart.
             recent_rate = min(recent_rate, _new_and_repeated(group, pause + half)[0] / half)
         return max(
-            min(recent_rate, self.fastest), (sum(each.size for each in group) - repeated) / ttl
+            min(recent_rate, self.max_bytes_per_second),
+            (sum(each.size for each in group) - repeated) / ttl,
         )
 
     @cached_property
@@ -153,7 +154,7 @@ class LeaseSample:
             each
             for ttl, group in self._expiring.items()
             for each in group
-            if ttl > _SHORT and (ttl <= _LASTING or each.of_kubernetes)
+            if ttl > _SHORT and (ttl <= _LASTING or each.is_kubernetes)
         ]
 
     @property
@@ -171,7 +172,7 @@ class LeaseSample:
         return self.growth <= max(headroom(QuotaUsage(in_use, quota)), (quota - in_use) / 2, 0)
 
     @property
-    def inflow(self) -> float:
+    def growth_bytes_per_second(self) -> float:
         """The bytes a second by which the data grows after a transfer."""
         return sum(self._rates.values())
 
@@ -182,10 +183,10 @@ class LeaseSample:
         return ttl and self._delay(ttl) + self._spread
 
     @property
-    def are_prolonged(self) -> bool:
+    def has_prolonged_keys(self) -> bool:
         """Whether keys are left that our last transfer has prolonged."""
-        return self.moved_ago is not None and any(
-            each.age >= self.moved_ago - self._spread for each in self._awaited
+        return self.seconds_since_transfer is not None and any(
+            each.age >= self.seconds_since_transfer - self._spread for each in self._awaited
         )
 
     @property
@@ -194,15 +195,15 @@ class LeaseSample:
         return _ROUNDING + self.count // _ENDS_PER_SECOND
 
     @property
-    def renewal_within(self) -> float:
+    def seconds_to_see_renewals(self) -> float:
         """How long it can take to see that keys which count as expiring are kept alive."""
         ttls = (ttl for ttl, group in self._expiring.items() if not _is_of_kubernetes(group))
         return max(ttls, default=0) / 2
 
-    def outlast(self, seconds: float) -> bool:
+    def all_outlast_block(self, seconds: float) -> bool:
         """Return whether every lease that a client may renew safely outlasts a leader blocked for `seconds`."""
         # A snapshot that /metrics would not show can make the block longer.
-        seconds = max(seconds, 1 if self.snapshots_seen else _SNAPSHOT)
+        seconds = max(seconds, 1 if self.metrics_show_snapshots else _SNAPSHOT)
         return all(
             ttl >= _FAR * seconds or _is_of_kubernetes(group) for ttl, group in self._by_ttl.items()
         )
@@ -214,9 +215,9 @@ class LeaseSample:
             f"as they did in a sample of the leases, that would add about {format_size(self.growth)} to the "
             f"{format_size(in_use)} in use, with a quota of {format_size(quota)}"
         )
-        if any(each.unlisted for group in self._expiring.values() for each in group):
+        if any(each.has_too_many_keys for group in self._expiring.values() for each in group):
             message += ". It may be far less: a lease has too many keys to list, so all data counts as expiring"
-        if self.renewal_within:
+        if self.seconds_to_see_renewals:
             message += ". A lease counts as expiring unless its renewal was seen"
         if self.delay > 2 * CHECKPOINT_INTERVAL:
             message += ". etcd's lease checkpoints, an alpha feature, limit the delay to about five minutes"
@@ -228,7 +229,7 @@ def _new_and_repeated(group: list[Lease], age: float) -> tuple[float, float]:
 
     The new bytes are 0 if these leases are too few to be a flow.
     """
-    young = [each for each in group if each.age < age and not each.unlisted]
+    young = [each for each in group if each.age < age and not each.has_too_many_keys]
     first_revision = min((key.written for each in young for key in each.keys), default=0)
     repeated = sum(each.created_before(first_revision) for each in young)
     new = sum(each.size for each in young) - repeated if len(young) >= _FEWEST_OF_A_FLOW else 0
@@ -240,4 +241,4 @@ def _is_of_kubernetes(group: list[Lease]) -> bool:
 
     Only those with keys count: kube-apiserver leaves a lease empty when it rewrites a key.
     """
-    return {each.of_kubernetes for each in group if each.size} == {True}
+    return {each.is_kubernetes for each in group if each.size} == {True}

@@ -5,7 +5,7 @@ estimate. A command on the member's host measures the disk itself. `hosts` says 
 The *log* is etcd's write-ahead log (WAL), which consists of files called *segments*. All sizes are in bytes.
 
 etcd removes old segments only after a raft snapshot, and leaves `STEADY_SEGMENTS` of them. A *steady* log
-is no longer than that, and a longer one *piles up*. `NEARLY_FULL` is 80 %.
+is no longer than that, and a longer one *piles up*. `NEARLY_FULL_SHARE` is 80 %.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import STEADY_SEGMENTS, WAL_SEGMENT_BYTES
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.room.fit import disk_need, disk_when_full, wal_size
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.quantities import format_size
 
 # A file at its quota still grows by a commit or two.
-OVERRUN = 2 << 20
+QUOTA_OVERRUN_BYTES = 2 << 20
 
 
 class Volumes(Protocol):
@@ -85,7 +85,7 @@ class Disk:
         return 1 - self.free / max(self.size, 1)
 
     @property
-    def piles_up(self) -> bool:
+    def wal_is_piling_up(self) -> bool:
         """Whether the log is known to be longer than etcd keeps it anyway, so that each write enlarges it."""
         # etcd allocates a segment before it removes an old one.
         if self.measured and (not self.wal or self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS + 1):
@@ -110,7 +110,7 @@ class Disk:
         return disk_when_full(self.status, self.metrics, quota, writes)
 
     @property
-    def largest_file(self) -> int:
+    def db_size_when_full(self) -> int:
         """The size of the file at which the volume is full, if the log grows with it."""
         # The smallest growth of file and log alike that leaves no free space.
         room = bisect_left(range(self.free), True, key=lambda n: self.free_after(n, n) <= 0)
@@ -124,42 +124,44 @@ class Disk:
         """
         return max(0, self.free - WAL_SEGMENT_BYTES) // 2 if self.wal else self.free
 
-    def ends_before(self, quota: int | None) -> bool:
+    def fills_before_quota(self, quota: int | None) -> bool:
         """Return whether the volume fills before NOSPACE stops the writes. True for an unknown or no quota."""
         if not quota or quota < 0:
             return True
         below_quota = quota - self.status.db_size
-        return self.free_after(max(below_quota, OVERRUN), below_quota) < 0
+        return self.free_after(max(below_quota, QUOTA_OVERRUN_BYTES), below_quota) < 0
 
-    def limit(self, quota: int | None) -> int | None:
-        """Return `largest_file` if the volume is known to fill before the quota is reached, else None."""
-        return self.largest_file if quota and self.ends_before(quota) else None
+    def db_size_limit_before_quota(self, quota: int | None) -> int | None:
+        """Return `db_size_when_full` if the volume is known to fill before the quota is reached, else None."""
+        return self.db_size_when_full if quota and self.fills_before_quota(quota) else None
 
     @property
-    def lacks_segment(self) -> bool:
+    def lacks_room_for_wal_segment(self) -> bool:
         """Whether the log is seen to have no room for another segment, without which etcd exits."""
         # A steady log's spare segment is about to be removed, and its room then serves the next.
-        has_spare = self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS and not self.piles_up
+        has_spare = self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS and not self.wal_is_piling_up
         return self.measured and self.wal > 0 and self.free < WAL_SEGMENT_BYTES and not has_spare
 
     def is_nearly_full(self, quota: int | None) -> bool:
         """Return whether a person should free space on the volume, or enlarge it."""
-        return self.lacks_segment or (self.usage > NEARLY_FULL and self.ends_before(quota))
+        return self.lacks_room_for_wal_segment or (
+            self.usage > NEARLY_FULL_SHARE and self.fills_before_quota(quota)
+        )
 
-    def copy_of(self, in_use: int) -> int:
+    def space_for_copy(self, in_use: int) -> int:
         """Return the size of the copy that a defragmentation writes for `in_use` bytes of data."""
         return disk_need(self.status.db_size, in_use, self.size).copy
 
     @property
     def leftover_names(self) -> str:
         """The `leftovers` with their sizes, or ""."""
-        return with_sizes(self.leftovers)
+        return format_files(self.leftovers)
 
     @property
-    def shortage(self) -> str:
+    def free_space_text(self) -> str:
         """A phrase that gives the free space, and the size of a segment if the log has no room for one."""
         segment = f", and a new segment of its log needs {format_size(WAL_SEGMENT_BYTES)}"
-        return f"{self}{segment if self.lacks_segment else ''}"
+        return f"{self}{segment if self.lacks_room_for_wal_segment else ''}"
 
     def __str__(self) -> str:
         free = format_size(max(self.free, 0))
@@ -169,7 +171,7 @@ class Disk:
         return f"about {free} free on its volume of {self.volume or format_size(self.size)}{log}"
 
 
-def with_sizes(files: tuple[tuple[str, int], ...]) -> str:
+def format_files(files: tuple[tuple[str, int], ...]) -> str:
     """Return the paths of these files as a phrase, each with its size."""
     return " and ".join(f"{path} ({format_size(size)})" for path, size in files)
 

@@ -37,7 +37,7 @@ from etcdmaint.etcd.raft_log import (
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 
-PAGE: Final = 4096
+PAGE_BYTES: Final = 4096
 
 # The share of the quota by which the file stays below it, for the writes of other clients.
 _FILE_RESERVE: Final = 0.05
@@ -45,7 +45,7 @@ _FILE_RESERVE: Final = 0.05
 _REVISIONS_IN_COMMIT: Final = 1000
 _VALUES_IN_FLIGHT: Final = 3000
 # A page holds at least two values. One that is left alone is merged with the next page, which is copied too.
-NEIGHBORS: Final = 3
+NEIGHBORS_PER_VALUE: Final = 3
 # A purge leaves other clients at least this share of the quota, however little is left.
 _LEAST_FILE_RESERVE: Final = 0.01
 # The share of the free pages that a purge writes to before it compacts. The rest is for other clients.
@@ -65,58 +65,58 @@ class ValueSizes:
     The largest come first. Without any pair, the sizes are not known.
     """
 
-    classes: tuple[tuple[int, float], ...] = ()
+    size_counts: tuple[tuple[int, float], ...] = ()
 
     @classmethod
-    def of(cls, classes: Iterable[tuple[int, float]]) -> ValueSizes:
+    def from_size_counts(cls, classes: Iterable[tuple[int, float]]) -> ValueSizes:
         """Sort pairs of a size and a number."""
         return cls(tuple(sorted(classes, reverse=True)))
 
     @property
     def count(self) -> int:
         """The number of values."""
-        return round(sum(number for _, number in self.classes))
+        return round(sum(number for _, number in self.size_counts))
 
     @property
-    def bytes(self) -> int:
+    def total_bytes(self) -> int:
         """The size of a file that holds only these values."""
-        return round(sum(size * number for size, number in self.classes))
+        return round(sum(size * number for size, number in self.size_counts))
 
 
 @dataclass(frozen=True, slots=True)
 class QuotaUsage:
     """What the fullest member has in use, and its quota, in bytes.
 
-    `spare` is by how much the largest file is below its quota. `values` is what the store holds.
-    `history` is the number of earlier revisions that the compaction after a write also deletes.
+    `bytes_below_quota` is by how much the largest file is below its quota. `values` is what the store holds.
+    `uncompacted_revisions` is the number of earlier revisions that the compaction after a write also deletes.
 
-    If a volume fills before the quota, it takes the quota's place in these figures. `disk` then says whose it
+    If a volume fills before the quota, it takes the quota's place in these figures. `limiting_disk_text` then says whose it
     is, and how much it has free.
     """
 
     in_use: int = 0
     quota: int = sys.maxsize
-    spare: int = sys.maxsize
+    bytes_below_quota: int = sys.maxsize
     values: ValueSizes = ValueSizes()
-    history: int = 0
-    disk: str = ""
+    uncompacted_revisions: int = 0
+    limiting_disk_text: str = ""
 
     def share(self, growth: int = 0) -> float:
         """Return the share of the quota that would be in use with `growth` bytes more."""
         return (self.in_use + growth) / self.quota
 
     @property
-    def shortage(self) -> str:
+    def shortage_text(self) -> str:
         """The sentences that say how little room is left, without the last period."""
-        if self.disk:
-            return f"Member {self.disk}. A full disk stops the member"
-        file_share = 1 - self.spare / self.quota
+        if self.limiting_disk_text:
+            return f"Member {self.limiting_disk_text}. A full disk stops the member"
+        file_share = 1 - self.bytes_below_quota / self.quota
         return f"Its file takes {file_share:.0%} of the quota, and {self.share():.0%} is in use"
 
     @property
-    def enlarge(self) -> str:
+    def enlarge_advice(self) -> str:
         """The advice that gives the file more room, as a phrase."""
-        if self.disk:
+        if self.limiting_disk_text:
             return "enlarge the volume, or give its true size with --volume-size"
         return "raise --quota-backend-bytes"
 
@@ -132,8 +132,8 @@ def copied_by_compaction(values: ValueSizes, deleted: float, *, snapshot: bool =
     """
     copied = 0.0
     in_flight = math.inf if snapshot else _VALUES_IN_FLIGHT
-    for size, number in values.classes:
-        neighbors_of_each = max(NEIGHBORS, PAGE / size)
+    for size, number in values.size_counts:
+        neighbors_of_each = max(NEIGHBORS_PER_VALUE, PAGE_BYTES / size)
         touched = min(number, in_flight, deleted * neighbors_of_each)
         copied += touched * size
         in_flight -= touched
@@ -141,12 +141,12 @@ def copied_by_compaction(values: ValueSizes, deleted: float, *, snapshot: bool =
     return math.ceil(copied)
 
 
-def copied_beside(largest: int) -> int:
+def max_copied_for_one_revision(largest: int) -> int:
     """Return the most that the compaction of one revision copies, among values of at most `largest` bytes."""
-    return max(NEIGHBORS * largest, PAGE)
+    return max(NEIGHBORS_PER_VALUE * largest, PAGE_BYTES)
 
 
-def deletable(values: ValueSizes, free: float, wanted: int, *, snapshot: bool) -> int:
+def deletable_revisions(values: ValueSizes, free: float, wanted: int, *, snapshot: bool) -> int:
     """Return how many of the `wanted` revisions one compaction can delete within `free` bytes."""
     fitting = 0
     too_many = wanted + 1
@@ -162,7 +162,7 @@ def deletable(values: ValueSizes, free: float, wanted: int, *, snapshot: bool) -
 # Writes
 
 
-def can_hold(usage: QuotaUsage, growth: int) -> bool:
+def keeps_headroom(usage: QuotaUsage, growth: int) -> bool:
     """Whether etcd keeps its headroom with `growth` more bytes of live data, once it is compacted."""
     return growth <= headroom(usage)
 
@@ -172,14 +172,16 @@ def headroom(usage: QuotaUsage) -> int:
     return int(HEADROOM_LIMIT * usage.quota) - usage.in_use
 
 
-def file_room(usage: QuotaUsage) -> int:
+def allowed_file_growth(usage: QuotaUsage) -> int:
     """Return by how much the file may grow. Free pages do not count: they may be too fragmented to use."""
-    return int(usage.spare - _FILE_RESERVE * usage.quota)
+    return int(usage.bytes_below_quota - _FILE_RESERVE * usage.quota)
 
 
 def room_after(usage: QuotaUsage, size: int, values: int) -> int:
     """Return the bytes that can be written, leaving room to compact so many values of `size` bytes together."""
-    return min(headroom(usage), file_room(usage) - _copied_after_writing(usage, size, values))
+    return min(
+        headroom(usage), allowed_file_growth(usage) - _copied_after_writing(usage, size, values)
+    )
 
 
 def _copied_after_writing(usage: QuotaUsage, size: int, values: int) -> int:
@@ -190,7 +192,7 @@ def _copied_after_writing(usage: QuotaUsage, size: int, values: int) -> int:
     if size + copied <= _LEAST_FILE_RESERVE * usage.quota:
         # So little does not decide whether the compaction of earlier history fits.
         return copied
-    return max(copied, copied_by_compaction(usage.values, values + usage.history))
+    return max(copied, copied_by_compaction(usage.values, values + usage.uncompacted_revisions))
 
 
 def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
@@ -221,7 +223,10 @@ def room_in_batch(
 
     # So little does not decide whether the compaction of earlier history fits.
     is_little = size + copied(0) <= _LEAST_FILE_RESERVE * usage.quota
-    return min(headroom(usage), file_room(usage) - copied(0 if is_little else usage.history))
+    return min(
+        headroom(usage),
+        allowed_file_growth(usage) - copied(0 if is_little else usage.uncompacted_revisions),
+    )
 
 
 # Deletions
@@ -235,7 +240,7 @@ def purge_reserve(usage: QuotaUsage, *, last_resort: bool = False) -> int:
     """
     usual = _FILE_RESERVE * usage.quota
     smallest = _LEAST_FILE_RESERVE * usage.quota
-    wanted = 0 if last_resort and usage.spare < usual else usage.spare / 2
+    wanted = 0 if last_resort and usage.bytes_below_quota < usual else usage.bytes_below_quota / 2
     return int(max(smallest, min(usual, wanted)))
 
 
@@ -255,7 +260,7 @@ def tombstones_need_portions(usage: QuotaUsage, size: int) -> bool:
     A tombstone is the record of a deletion, and is small enough for any free page. Without any room, deleting
     in portions would only keep etcd full.
     """
-    room = usage.spare - purge_reserve(usage)
+    room = usage.bytes_below_quota - purge_reserve(usage)
     return room > 0 and size > room + _FREE_PAGES_USED * _free_pages(usage)
 
 
@@ -268,7 +273,7 @@ def logged_by_deletions(key_bytes: int, keys: int, in_a_revision: int) -> int:
 
 
 def _free_pages(usage: QuotaUsage) -> int:
-    return max(0, usage.quota - usage.spare - usage.in_use)
+    return max(0, usage.quota - usage.bytes_below_quota - usage.in_use)
 
 
 @dataclass(frozen=True, slots=True)
@@ -290,7 +295,7 @@ class PurgeRound:
         """
         written = max(0, usage.in_use - self.start.in_use) + size
         copied = min(copied, _copied_after_writing(usage, written, values))
-        return int(usage.spare - self.reserve - copied)
+        return int(usage.bytes_below_quota - self.reserve - copied)
 
     def leaves_room(self, usage: QuotaUsage, size: int) -> bool:
         """Return whether the file keeps room for later batches if `size` more bytes are written.
@@ -299,11 +304,11 @@ class PurgeRound:
         the file's size shows that etcd uses them. So batches grow as space comes back.
         """
         start = self.start
-        growth = (start.spare - self.reserve) / 2
+        growth = (start.bytes_below_quota - self.reserve) / 2
         written = usage.in_use - start.in_use + size
         return (
             written <= max(growth, _FREE_PAGES_USED * _free_pages(start))
-            and start.spare - usage.spare <= growth
+            and start.bytes_below_quota - usage.bytes_below_quota <= growth
         )
 
 

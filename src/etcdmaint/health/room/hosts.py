@@ -17,14 +17,14 @@ from dataclasses import replace
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, HostCapacity, smallest_capacity
 from etcdmaint.etcd.target import Target
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.disk import disk_of, volume_of
 
 OLD_SNAPSHOT_COUNT = 100_000
 """The default of --snapshot-count before etcd 3.6, which is the largest."""
 
 
-def hosts_of(target: Target, observation: Observation) -> dict[int, Host]:
+def hosts_of(target: Target, observation: ClusterStatus) -> dict[int, Host]:
     """Return the host of each member as it counts for quota protection, by member ID."""
     target = with_other_volume(target, observation)
     measured = {each.id: _measured(target, observation, each.id) for each in observation.members}
@@ -38,7 +38,7 @@ def hosts_of(target: Target, observation: Observation) -> dict[int, Host]:
     }
 
 
-def with_other_volume(target: Target, observation: Observation) -> Target:
+def with_other_volume(target: Target, observation: ClusterStatus) -> Target:
     """Return the target in which the smallest measured volume stands in for those that are not measured."""
     measured = replace(target, volume_size=None, fallback_volume=None)
     volumes = (_volume(measured, observation, each.id) for each in observation.members)
@@ -46,14 +46,14 @@ def with_other_volume(target: Target, observation: Observation) -> Target:
     return replace(target, fallback_volume=_standing_in(volumes) or _standing_in(former))
 
 
-def _volume(target: Target, observation: Observation, member_id: int) -> HostCapacity | None:
+def _volume(target: Target, observation: ClusterStatus, member_id: int) -> HostCapacity | None:
     if (status := observation.status(member_id)) is None:
         return volume_of(target, member_id)
     disk = disk_of(target, status, observation.metrics.get(member_id))
     return (disk.volume or HostCapacity(disk.size, SizeSource.MEASURED)) if disk else None
 
 
-def _measured(target: Target, observation: Observation, member_id: int) -> Host | None:
+def _measured(target: Target, observation: ClusterStatus, member_id: int) -> Host | None:
     status = observation.status(member_id)
     here = target.measure_host(status) if status and target.measure_host else None
     return here or target.hosts.get(member_id)

@@ -12,7 +12,7 @@ from typing import Protocol
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import DesiredMember, Member, MemberStatus
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.disk import Disk, Volumes, disk_of
 
 
@@ -64,7 +64,7 @@ class MemberDisk:
     disk: Disk
 
 
-def known_disks(volumes: Volumes, observation: Observation) -> tuple[MemberDisk, ...]:
+def known_disks(volumes: Volumes, observation: ClusterStatus) -> tuple[MemberDisk, ...]:
     """Return the disks of the members that have answered, where they are known."""
     disks = (
         (m, disk_of(volumes, observation.status(m.id), observation.metrics.get(m.id)))
@@ -73,7 +73,7 @@ def known_disks(volumes: Volumes, observation: Observation) -> tuple[MemberDisk,
     return tuple(MemberDisk(member, disk) for member, disk in disks if disk)
 
 
-async def read_members(cluster: ClusterClient, timeout: float) -> Observation:
+async def read_members(cluster: ClusterClient, timeout: float) -> ClusterStatus:
     """Ask all members at once for their status and /metrics. Raises nothing for one that does not answer."""
     ids = [member.id for member in cluster.members]
     statuses, scrapes = await asyncio.gather(
@@ -81,4 +81,4 @@ async def read_members(cluster: ClusterClient, timeout: float) -> Observation:
         asyncio.gather(*(cluster.metrics(each, timeout=timeout) for each in ids)),
     )
     metrics = dict(zip(ids, scrapes, strict=True))
-    return Observation(members=cluster.members, statuses=statuses, metrics=metrics)
+    return ClusterStatus(members=cluster.members, statuses=statuses, metrics=metrics)

@@ -32,7 +32,7 @@ from etcdmaint.etcd.raft_log import (
 )
 from etcdmaint.etcd.target import SettingNames, Target
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.disk import Disk, Volumes, disk_of, estimated_disk
 from etcdmaint.health.room.fit import disk_need, wal_of_history, wal_size
 from etcdmaint.health.room.hosts import OLD_SNAPSHOT_COUNT, hosts_of, with_other_volume
@@ -59,18 +59,18 @@ CACHE_SECONDS = 150
 
 
 @dataclass(frozen=True, slots=True)
-class Writer:
+class FillingWrites:
     """The writes that fill etcd, of all clients together.
 
-    `entry` is the bytes of a raft entry, or None if no write is left that shows it. `rate` is the bytes that
-    are stored a second, and `recent` those of the last `CACHE_SECONDS`. `logged_for_a_byte` is above 1 if
+    `entry_bytes` is the bytes of a raft entry, or None if no write is left that shows it. `rate` is the bytes that
+    are stored a second, and `recent_bytes` those of the last `CACHE_SECONDS`. `logged_per_stored_byte` is above 1 if
     transactions fail, because etcd logs those too.
     """
 
-    entry: float | None = None
+    entry_bytes: float | None = None
     rate: float = 0.0
-    recent: float = 0.0
-    logged_for_a_byte: float = 1.0
+    recent_bytes: float = 0.0
+    logged_per_stored_byte: float = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,29 +83,29 @@ class NextFill:
     writes: int
     live: int = 0
     copy: int = 0
-    anyway: int | None = None
+    writes_without_action: int | None = None
     """The writes that come without the action too; None if etcd is full."""
 
     @classmethod
     def after_rescue(cls, quota: int, live: int = 0) -> NextFill:
         """Return the fill that follows a rescue. Without a size of the `live` data, assume the worst."""
         if live:
-            return cls(max(0, quota - live), live, copy_of(live))
+            return cls(max(0, quota - live), live, rescue_copy_bytes(live))
         # A copy is 1.1 times the live data, so with the writes it is at most 1.1 quotas.
-        return cls(quota, quota, copy_of(quota) - quota)
+        return cls(quota, quota, rescue_copy_bytes(quota) - quota)
 
 
 @dataclass(frozen=True, slots=True)
 class Overload:
-    """A member whose raft log could exhaust its disk, or its memory if `of_memory`.
+    """A member whose raft log could exhaust its disk, or its memory if `is_about_memory`.
 
     `why` begins with a verb, and has the member for its subject.
     """
 
     why: str
-    of_memory: bool = False
+    is_about_memory: bool = False
     member: str = "a member"
-    lacks_size: bool = False
+    size_is_unknown: bool = False
     """Whether it rests only on a size that is not known."""
 
 
@@ -113,14 +113,14 @@ ANY_OVERLOAD = Overload("could fill its disk or memory with its raft log")
 """Represents an overload that another process has found."""
 ANY_WRITER = "the client that fills etcd"
 
-_UNKNOWN_VOLUME = Overload("could fill its volume, whose size is not known", lacks_size=True)
+_UNKNOWN_VOLUME = Overload("could fill its volume, whose size is not known", size_is_unknown=True)
 _UNKNOWN_MEMORY = Overload(
-    "could run out of memory, whose size is not known", of_memory=True, lacks_size=True
+    "could run out of memory, whose size is not known", is_about_memory=True, size_is_unknown=True
 )
 
 
 def overloads(
-    target: Target, observation: Observation, quota: int, fill: NextFill, writer: Writer
+    target: Target, observation: ClusterStatus, quota: int, fill: NextFill, writer: FillingWrites
 ) -> list[Overload]:
     """Return what the members lack for the fill: by their names, and first what rests on a known size.
 
@@ -130,7 +130,7 @@ def overloads(
     hosts = hosts_of(target, observation)
     disks = disks_of(with_other_volume(target, observation), observation)
     found = list[Overload]()
-    other = next((status for _, status in observation.voices()), None)
+    other = next((status for _, status in observation.voter_statuses()), None)
     for member in sorted(observation.members, key=str) if quota else ():
         own = observation.status(member.id)
         if status := own or other:
@@ -143,25 +143,25 @@ def overloads(
             of_memory = _memory_overloads(case, has_controllers=bool(target.controllers))
             name = f"member {observation.name(member.id)}"
             found += (replace(each, member=name) for each in (*of_disk, *of_memory))
-    return sorted(found, key=lambda each: each.lacks_size)
+    return sorted(found, key=lambda each: each.size_is_unknown)
 
 
 def overload_to_warn_of(
-    target: Target, observation: Observation, quota: int, entry: float | None
+    target: Target, observation: ClusterStatus, quota: int, entry: float | None
 ) -> Overload | None:
     """Return the overload of which a person is warned before a rescue, or None.
 
     An unknown size counts only once a log is longer than NOSPACE alone lets it get. Most commands know no size.
     """
-    if not (entry or shows_log(target, observation)):
+    if not (entry or is_raft_log_size_known(target, observation)):
         return None
     logs = (each.raft_log for each in observation.metrics.values() if each and each.raft_log)
     is_long = any(each.excess_wal_bytes > quota for each in logs)
-    found = overloads(target, observation, quota, NextFill(quota), Writer(entry))
-    return next((each for each in found if is_long or not each.lacks_size), None)
+    found = overloads(target, observation, quota, NextFill(quota), FillingWrites(entry))
+    return next((each for each in found if is_long or not each.size_is_unknown), None)
 
 
-def shows_log(target: Target, observation: Observation) -> bool:
+def is_raft_log_size_known(target: Target, observation: ClusterStatus) -> bool:
     """Return whether the present log of any member is measured, or bounded by its /metrics."""
     is_measured = any(each.measured for each in disks_of(target, observation).values())
     return is_measured or any(each and each.raft_log for each in observation.metrics.values())
@@ -172,16 +172,16 @@ def describe_overload(
 ) -> str:
     """Say why the writer may not go on, and what a person does. It continues a sentence."""
     field, flag = (
-        each.memory_size if overload.of_memory else each.volume_size
+        each.memory_size if overload.is_about_memory else each.volume_size
         for each in (fields, SettingNames())
     )
     why = f"with further writes, {overload.member} {overload.why}"
     # Nothing can be edited in a full cluster, so each message names a command's flag too.
-    rescue = f"`etcdmaint rescue {flag}=SIZE`" if overload.lacks_size else "`etcdmaint rescue`"
+    rescue = f"`etcdmaint rescue {flag}=SIZE`" if overload.size_is_unknown else "`etcdmaint rescue`"
     stop = f"{writer}. Then run `etcdmaint compact --interval=5s`, or {rescue} if etcd is full"
     if is_full:
         stop = f"{writer}, and run {rescue}"
-    if overload.lacks_size:
+    if overload.size_is_unknown:
         return f"{why}: set {field}. If you cannot, stop {stop}"
     if overload is ANY_OVERLOAD:
         return f"{why}. Stop {stop}"
@@ -189,7 +189,7 @@ def describe_overload(
     return f"{why}. Stop {stop}. If that size is wrong, also correct {setting}"
 
 
-def copy_of(live: int) -> int:
+def rescue_copy_bytes(live: int) -> int:
     """Return the size of the copy that a rescue's defragmentation writes for so much live data."""
     return disk_need(0, live, 0).copy
 
@@ -207,7 +207,7 @@ def smallest_quota(quotas: Iterable[int | None]) -> int:
     return min((each for each in quotas if each and each > 0), default=0)
 
 
-def disks_of(volumes: Volumes, observation: Observation) -> dict[int, Disk]:
+def disks_of(volumes: Volumes, observation: ClusterStatus) -> dict[int, Disk]:
     """Return the members' disks that are known."""
     ids = (each.id for each in observation.members)
     return {
@@ -226,7 +226,7 @@ class _Case:
     host: Host
     quota: int
     fill: NextFill
-    writer: Writer
+    writer: FillingWrites
 
     @property
     def is_old(self) -> bool:
@@ -243,8 +243,8 @@ class _Case:
     @property
     def entry(self) -> float:
         """The bytes of an entry, or a bound if no write shows them."""
-        if self.writer.entry is not None:
-            return self.writer.entry
+        if self.writer.entry_bytes is not None:
+            return self.writer.entry_bytes
         # A heap that is too small for the last fill has 5,000 of its entries, in half of its size.
         if self.heap_goal < self.quota - self.fill.live:
             return self.heap_goal / 2 / ENTRIES_FOR_FOLLOWERS
@@ -253,7 +253,7 @@ class _Case:
     @property
     def longest_on_disk(self) -> float:
         """The log at a raft snapshot, and what is logged until etcd has removed it."""
-        until_purged = _PURGE_SECONDS * self.writer.rate * self.writer.logged_for_a_byte
+        until_purged = _PURGE_SECONDS * self.writer.rate * self.writer.logged_per_stored_byte
         return self.snapshot_count * self.entry + until_purged
 
     @property
@@ -265,7 +265,7 @@ class _Case:
 
     @property
     def logged_by_fill(self) -> float:
-        return self.fill.writes * self.writer.logged_for_a_byte
+        return self.fill.writes * self.writer.logged_per_stored_byte
 
 
 def _costs_no_more_than_nospace(case: _Case, longest: float) -> bool:
@@ -327,8 +327,8 @@ def _beside_the_log(case: _Case, disk: Disk) -> int:
     file = max(case.quota, case.status.db_size)
     copy = case.fill.copy
     # To leave out an early compaction gains nothing if there is no room for the copy at NOSPACE either.
-    if case.fill.anyway is not None:
-        wal = min(disk.wal + case.fill.anyway, max(disk.wal, case.longest_on_disk))
+    if case.fill.writes_without_action is not None:
+        wal = min(disk.wal + case.fill.writes_without_action, max(disk.wal, case.longest_on_disk))
         copy *= file + wal + copy <= disk.size
     return disk_need(file, 0, disk.size).total + copy
 
@@ -369,7 +369,7 @@ def _ends_before_nospace(case: _Case, disk: Disk) -> bool:
 
     A hold would then stop no writer, and only let the file grow too.
     """
-    if case.fill.anyway is None:
+    if case.fill.writes_without_action is None:
         return False
     wal = min(disk.wal, STEADY_SEGMENTS * WAL_SEGMENT_BYTES)
     reading = case.metrics.raft_log_counters if case.metrics else None
@@ -378,7 +378,9 @@ def _ends_before_nospace(case: _Case, disk: Disk) -> bool:
         entries_left = max(0, case.snapshot_count - case.status.raft_index)
         wal = max(
             wal,
-            disk.wal - WAL_SEGMENT_BYTES + int(min(case.fill.anyway, entries_left * case.entry)),
+            disk.wal
+            - WAL_SEGMENT_BYTES
+            + int(min(case.fill.writes_without_action, entries_left * case.entry)),
         )
     return case.quota + wal > disk.size
 
@@ -402,11 +404,11 @@ def _memory_overloads(case: _Case, *, has_controllers: bool) -> Iterator[Overloa
             yield _UNKNOWN_MEMORY
     elif keeps_more and need > memory.bytes * share:
         why = f"could run out of its {format_size(memory.bytes)} of memory ({memory.origin})"
-        yield Overload(why, of_memory=True)
+        yield Overload(why, is_about_memory=True)
     # If either takes more than it does without protection, the two must fit together.
     elif shared and need + _HEAP_FOR_A_BYTE * cached > shared:
         why = f"and kube-apiserver could run out of their {format_size(shared)} of memory"
-        yield Overload(why, of_memory=True)
+        yield Overload(why, is_about_memory=True)
 
 
 def _memory_for_good(case: _Case) -> float:
@@ -449,5 +451,5 @@ def _cached_by_api_server(case: _Case) -> float:
     They grow with the writer's rate, and not with the size of an entry. They cannot hold more than was written:
     the latest writes, which are at least those that have filled etcd, and the fill.
     """
-    written = max(case.writer.recent, case.quota - case.fill.live) + case.fill.writes
+    written = max(case.writer.recent_bytes, case.quota - case.fill.live) + case.fill.writes
     return min(CACHE_SECONDS * case.writer.rate, written)

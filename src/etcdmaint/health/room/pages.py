@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from etcdmaint.health.room.fit import PAGE
+from etcdmaint.health.room.fit import PAGE_BYTES
 
 _PAGE_HEADER = 16
-_FILLED = int(0.9 * PAGE)
+_FILLED = int(0.9 * PAGE_BYTES)
 _LEAST_ITEMS = 2
 # The element in the page (16), the revision as its key (17), and the fields around key and value.
 _ITEM = 16 + 17 + 24
@@ -17,11 +17,13 @@ def tightest_bytes(size: int) -> int:
     """Return the least that a key and value of this size take among their like, after a compaction."""
     item = size + _ITEM
     # bbolt splits no leaf that has at most four items, or that fits one page.
-    counts = (2, 3, 4, max(2, (PAGE - _PAGE_HEADER) // item))
-    return min(-(-(_PAGE_HEADER + count * item) // PAGE) * PAGE // count for count in counts)
+    counts = (2, 3, 4, max(2, (PAGE_BYTES - _PAGE_HEADER) // item))
+    return min(
+        -(-(_PAGE_HEADER + count * item) // PAGE_BYTES) * PAGE_BYTES // count for count in counts
+    )
 
 
-class Packer:
+class PagePacker:
     """Fills pages of etcd's file with one revision after the other, as a defragmentation does.
 
     The pages matter more than the bytes. Each revision is an item of bbolt's B+tree. A leaf takes at least
@@ -41,7 +43,7 @@ class Packer:
         """Add a revision whose key and value have `size` bytes together."""
         item = size + _ITEM
         if self._items >= _LEAST_ITEMS and self._size + item > _FILLED:
-            self._pages += -(-self._size // PAGE)
+            self._pages += -(-self._size // PAGE_BYTES)
             self._size = _PAGE_HEADER + item
             self._items = 1
         else:
@@ -55,7 +57,7 @@ class Packer:
         for size in sizes:
             item = size + _ITEM
             if filled + item > _FILLED and items >= _LEAST_ITEMS:
-                self._pages += -(-filled // PAGE)
+                self._pages += -(-filled // PAGE_BYTES)
                 filled = _PAGE_HEADER + item
                 items = 1
             else:
@@ -71,12 +73,12 @@ class Packer:
         in_leaf = max((_FILLED - _PAGE_HEADER) // item, _LEAST_ITEMS)
         leaves, in_last_leaf = divmod(count, in_leaf)
         full, last = (
-            -(-(_PAGE_HEADER + items * item) // PAGE) for items in (in_leaf, in_last_leaf)
+            -(-(_PAGE_HEADER + items * item) // PAGE_BYTES) for items in (in_leaf, in_last_leaf)
         )
-        return (leaves * full + (last if in_last_leaf else 0)) * PAGE
+        return (leaves * full + (last if in_last_leaf else 0)) * PAGE_BYTES
 
     @property
     def bytes(self) -> int:
         """The size of the pages that the added revisions take."""
-        last = -(-self._size // PAGE) if self._items else 0
-        return (self._pages + last) * PAGE
+        last = -(-self._size // PAGE_BYTES) if self._items else 0
+        return (self._pages + last) * PAGE_BYTES

@@ -19,10 +19,10 @@ from statistics import median
 
 from etcdmaint.api.connection import SizeSample
 
-KEPT = 48
+KEPT_SAMPLES = 48
 """How many samples are kept, one an hour."""
 
-LEAST = 6
+MIN_SAMPLES = 6
 """How many samples a forecast needs."""
 
 _SHRUNK = 0.9
@@ -38,7 +38,7 @@ class Forecast:
     text: str
     full_at: datetime | None = None
 
-    def of_volume(self) -> Forecast:
+    def limited_by_volume(self) -> Forecast:
         """Say that the limit was the volume, and not the quota."""
         return Forecast(f"volume {self.text}", self.full_at) if self.full_at else self
 
@@ -56,7 +56,7 @@ def with_sample(samples: Sequence[SizeSample], new: SizeSample) -> tuple[SizeSam
         "in_use_low": min(each.in_use_low for each in of_same_hour),
         "in_use_high": max(each.in_use_high for each in of_same_hour),
     }
-    oldest = new.hour - timedelta(hours=KEPT)
+    oldest = new.hour - timedelta(hours=KEPT_SAMPLES)
     recent = (each for each in earlier if each.hour > oldest)
     return (*recent, new.model_copy(update=extremes))
 
@@ -70,7 +70,7 @@ def forecast_in_use(
     cure gives the distance to the quota. `present` is the size in use now.
     """
     highs = [each.in_use_high for each in _after_last_cure(samples, quota, present)]
-    high = highest(highs) if highs else present
+    high = highest_recent_size(highs) if highs else present
     return _forecast([(each.hour, each.in_use_low) for each in samples], high, quota, now)
 
 
@@ -87,19 +87,19 @@ def _after_last_cure(
         sample = samples[index]
         was_full = quota is not None and sample.in_use_high >= quota
         # Regular compaction returns to about the same low point in every hour.
-        earlier_lows = [each.in_use_low for each in samples[max(index - LEAST, 0) : index]]
+        earlier_lows = [each.in_use_low for each in samples[max(index - MIN_SAMPLES, 0) : index]]
         has_fallen = sample.in_use_low < _SHRUNK * min(earlier_lows, default=0)
         if has_room and (was_full or has_fallen):
             return samples[index + 1 :]
     return samples
 
 
-def highest(highs: Sequence[int]) -> int:
+def highest_recent_size(highs: Sequence[int]) -> int:
     """Return the highest of the last six hourly sizes, or of those since the last fall by over a tenth.
 
     The newest hour has just begun, so its low size proves no fall.
     """
-    lately = highs[-LEAST:]
+    lately = highs[-MIN_SAMPLES:]
     for index in range(len(lately) - 2, 0, -1):
         if lately[index] < _SHRUNK * lately[index - 1]:
             return max(lately[index:])
@@ -126,10 +126,12 @@ def _forecast(
         return Forecast("not known: etcd does not report its quota")
     if size >= quota:
         return Forecast("full", now)
-    if len(sizes) < LEAST:
+    if len(sizes) < MIN_SAMPLES:
         # A sample belongs to an hour of the clock, so two can be a minute apart.
-        return Forecast(f"not known yet: needs up to {LEAST - len(sizes)} h more of measurements")
-    pace = pace_of(sizes)
+        return Forecast(
+            f"not known yet: needs up to {MIN_SAMPLES - len(sizes)} h more of measurements"
+        )
+    pace = growth_bytes_per_second(sizes)
     seconds_left = (quota - size) / pace if pace > 0 else math.inf
     if seconds_left >= _FURTHEST.total_seconds():
         return Forecast("not full within two weeks at this pace")
@@ -141,11 +143,11 @@ def _forecast(
     return Forecast(f"full in {duration} at this pace", now + timedelta(seconds=seconds_left))
 
 
-def pace_of(sizes: Sequence[tuple[datetime, int]]) -> float:
+def growth_bytes_per_second(sizes: Sequence[tuple[datetime, int]]) -> float:
     """Return the bytes a second by which a size grows. The newest sample is the last."""
     pace = median(_slope(a, b) for a, b in combinations(sizes, 2))  # Theil and Sen
-    before = sizes[:-LEAST]
-    lately = sizes[-LEAST:]
+    before = sizes[:-MIN_SAMPLES]
+    lately = sizes[-MIN_SAMPLES:]
     # A new high may be a leak that has just begun: take the slowest two of the last six hours, if faster.
     if before and lately[-1][1] > max(size for _, size in before):
         return max(pace, min(map(_slope, lately, lately[2:])))

@@ -35,7 +35,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, MemberStatus, prefix_end
 from etcdmaint.health.restore_detection import RestoreDetector
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.protection.brakes.flood import STEP, Change, Flood, Inflow, with_deleted_sizes
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.storage.footprint import ByteRange
@@ -105,7 +105,7 @@ def new_share(entries: Sequence[KeyValue], keyspace: Keyspace) -> float:
 def _as_packed(changes: list[Change]) -> list[Change]:
     """Return the changes with the sizes that they take in the file, when packed in this order."""
     repeated = list(islice(cycle(c.size for c in changes if c.size), MOST_REVISIONS))
-    pages = Packer()
+    pages = PagePacker()
     pages.add_all(repeated)
     scale = pages.bytes / max(sum(map(file_bytes, repeated)), 1)
     return [c._replace(size=round(scale * file_bytes(c.size))) if c.size else c for c in changes]

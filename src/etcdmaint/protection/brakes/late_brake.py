@@ -116,7 +116,7 @@ def disarm_limit(
         # The average of a young member is mostly the burst with which its clients start.
         other_bytes = max(_MIN_ROOM * quota, min(average, max(other_bytes, puts * bytes_per_put)))
     # Each Lease, and about as many other objects, have their last revision between the flood's values.
-    flood_values = ValueSizes.of([(file_bytes(round(flood.size)), flood.objects)])
+    flood_values = ValueSizes.from_size_counts([(file_bytes(round(flood.size)), flood.objects)])
     need = round(other_bytes) + copied_by_compaction(flood_values, 2 * flood.leases)
     # For example, a need of 3 % of the quota gives 97 %. It is rounded down to 0.1 %, and never below the usual
     # 90 %.

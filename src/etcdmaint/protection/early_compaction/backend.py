@@ -22,7 +22,7 @@ from etcdmaint.compaction.steps.step_size import (
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.backups import BackupState, backup_of, backup_of_any
+from etcdmaint.health.backups import BackupState, backup_state, combined_backup_state
 from etcdmaint.storage.usage import file_bytes
 
 # Seconds.
@@ -81,19 +81,21 @@ class Backends:
         All members commit what clients write, so a recent put on any of them counts as a commit of this one.
         """
         is_written = self._clock.monotonic() - self._written_after <= _JUST_WRITTEN
-        return backup_of(self.metrics(member_id), after_commit=is_written)
+        return backup_state(self.metrics(member_id), after_commit=is_written)
 
     def backup_among(self, member_ids: Iterable[int]) -> BackupState:
         """Return whether a backup is being read from any of these members.
 
         Members whose /metrics was never read are left out, because k3s serves it only on each member's host.
         """
-        return backup_of_any(map(self.backup, self._ever_read.intersection(member_ids)))
+        return combined_backup_state(map(self.backup, self._ever_read.intersection(member_ids)))
 
     def may_be_read(self, member_id: int) -> bool:
         """Whether a member's metrics would not rule out a backup, even if it had just committed."""
         metrics = self.metrics(member_id)
-        return metrics is not None and backup_of(metrics, after_commit=True) is not BackupState.NO
+        return (
+            metrics is not None and backup_state(metrics, after_commit=True) is not BackupState.NO
+        )
 
     def is_copying(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""

@@ -31,7 +31,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Compare, DeleteOp
-from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
+from etcdmaint.health.consistency import RECOUNT_AFTER_SECONDS, MembersDiffer, require_same_data
 
 COMPARISON = 1.0
 """Seconds to compare the members' data. One that is being defragmented must not delay the round."""
@@ -89,7 +89,7 @@ class EarlyCompactor:
         if self._refusal is not None and now < self._retry_at:
             raise self._refusal.with_traceback(None)
         # A thorough comparison counts each member's keys, which delays writes. So it is not made every time.
-        thorough = now - self._compared_at > RECOUNT_AFTER
+        thorough = now - self._compared_at > RECOUNT_AFTER_SECONDS
         try:
             await require_same_data(cluster, timeout=COMPARISON, skip=silent, thorough=thorough)
             won = await run_early_round(member, revision, key_version, thorough, self._timeout)

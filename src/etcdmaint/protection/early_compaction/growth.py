@@ -6,7 +6,7 @@ A compaction walks the old live keys first, so it frees its pages at its end, an
 before. History therefore peaks at the rate of growth times the history kept and the time of two compactions.
 It is shortened as late as that allows, so that the regular compaction comes first where it can.
 
-The *regular compactor* is the one that compacts at an interval, usually kube-apiserver. `NEARLY_FULL` is 80 %
+The *regular compactor* is the one that compacts at an interval, usually kube-apiserver. `NEARLY_FULL_SHARE` is 80 %
 of the quota, and `HEADROOM_LIMIT` 90 %. The *used* bytes are those in use, plus free pages that the writes
 cannot use.
 """
@@ -18,7 +18,7 @@ from itertools import pairwise
 
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.room.filling import seconds_that_fit, seconds_until_full
-from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE
 
 # Seconds from a sample until etcd begins a compaction, and from its end until the pages can be used.
 _REACTION = 3.0
@@ -190,7 +190,7 @@ class Growth:
     @property
     def is_due(self) -> bool:
         """Whether etcd is nearly full by the end of a compaction that begins now."""
-        return bool(self._quota) and self._used_after(1) > NEARLY_FULL * self._quota
+        return bool(self._quota) and self._used_after(1) > NEARLY_FULL_SHARE * self._quota
 
     def is_near(self, retention: Retention) -> bool:
         """Whether etcd may be full before the regular compactor has had another round."""
@@ -280,7 +280,7 @@ class Growth:
         if not self.is_near(retention):
             # There is time, so begin only for history that a regular compactor would have dropped by now.
             keep = max(keep, _REGULAR_INTERVALS * retention.interval)
-        cut = self._cut(float(NEARLY_FULL), keep, compacted, retention)
+        cut = self._cut(float(NEARLY_FULL_SHARE), keep, compacted, retention)
         if self._is_critical(retention, compacted, cut):
             keep = retention.keep_when_critical
             cut = _latest(cut, self._cut(float(HEADROOM_LIMIT), keep, compacted, retention))

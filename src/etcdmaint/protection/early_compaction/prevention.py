@@ -43,10 +43,10 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health.backups import HELD_SHARE, BackupState
+from etcdmaint.health.backups import UNFREED_QUOTA_SHARE, BackupState
 from etcdmaint.health.room.disk import Disk, disk_of, estimated_disk, volume_of
 from etcdmaint.health.room.fit import ValueSizes
-from etcdmaint.health.room.next_fill import NextFill, copy_of
+from etcdmaint.health.room.next_fill import NextFill, rescue_copy_bytes
 from etcdmaint.protection.brakes.flood_watch import new_share, read_changes
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.early_compaction.backend import Backends
@@ -341,9 +341,14 @@ class Prevention:
         free_bytes = max(0, (sizes.quota or 0) - sizes.db_size_in_use)
         # This is live data, or history from before the first sample.
         older = max(0, sizes.db_size_in_use - int(growth.written_since(compacted)))
-        live = self.contents.latest.bytes
+        live = self.contents.latest.total_bytes
         freed = int(growth.frees(goal, compacted)) + max(0, older - live)
-        return NextFill(free_bytes + freed, live or older, copy_of(live), anyway=free_bytes)
+        return NextFill(
+            free_bytes + freed,
+            live or older,
+            rescue_copy_bytes(live),
+            writes_without_action=free_bytes,
+        )
 
     async def _read_new_share(self, member: MemberClient, target: Target) -> None:
         """Measure, at most every 15 seconds, which share of the latest writes is new objects."""
@@ -454,10 +459,10 @@ class Prevention:
     async def _values(self, cluster: ClusterClient, target: Target) -> ValueSizes:
         """Return the sizes of the values. Until a sample has finished, assume the largest that etcd takes."""
         values = await self.contents.values(cluster, target, self.growth.time_left)
-        if values.classes or self.contents.is_sampled:
+        if values.size_counts or self.contents.is_sampled:
             return values
         in_use = max((each.db_size_in_use for each in self._sampler.sizes.values()), default=0)
-        return ValueSizes.of([(REQUEST_LIMIT, in_use / REQUEST_LIMIT)])
+        return ValueSizes.from_size_counts([(REQUEST_LIMIT, in_use / REQUEST_LIMIT)])
 
     def _holds_pages(self, member_id: int) -> bool:
         """Whether a snapshot keeps a member from freeing pages.
@@ -469,14 +474,14 @@ class Prevention:
         backup = self._backends.backup(member_id)
         if backup is not BackupState.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
             return backup is BackupState.YES
-        return self._added_by_compaction(sizes) > HELD_SHARE * (sizes.quota or math.inf)
+        return self._added_by_compaction(sizes) > UNFREED_QUOTA_SHARE * (sizes.quota or math.inf)
 
     def _has_just_freed_pages(self) -> bool:
         """Whether our last compaction was recent and freed pages on every member: a snapshot prevents that."""
         is_recent = self._clock.monotonic() - self._began_at < 2 * self.growth.lead
         # The writes during a compaction are only estimated, so a small gain shows nothing.
         return is_recent and all(
-            self._added_by_compaction(sizes) < -HELD_SHARE * (sizes.quota or math.inf)
+            self._added_by_compaction(sizes) < -UNFREED_QUOTA_SHARE * (sizes.quota or math.inf)
             for sizes in self._sampler.sizes.values()
         )
 

@@ -21,11 +21,11 @@ from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.health.room.hosts import with_other_volume
 from etcdmaint.health.room.members import known_disks, read_members
-from etcdmaint.health.room.next_fill import NextFill, Writer, overloads, smallest_quota
+from etcdmaint.health.room.next_fill import FillingWrites, NextFill, overloads, smallest_quota
 from etcdmaint.protection.recent_writes import read_past_writes
 from etcdmaint.protection.rescue.live_data import LiveData
 from etcdmaint.protection.unknown_sizes import unknown_sizes
@@ -34,7 +34,7 @@ Values = Callable[[], Awaitable[ValueSizes | None]]
 """Returns the values that a compaction leaves, or None if they are not known."""
 
 
-async def why_disk_may_fill(target: Target, seen: Observation, *counts: Values) -> str:
+async def why_disk_may_fill(target: Target, seen: ClusterStatus, *counts: Values) -> str:
     """Return why a compaction could fill a known volume, or "". Raises as the `counts` do.
 
     Until the values are counted, all bytes in use may be copied. Each of the `counts` is asked only if
@@ -65,7 +65,7 @@ class RoundDiskCheck:
         if await read_compacted(member) >= revision:
             return
         seen = await read_members(cluster, self._timeout)
-        if not any(seen.voices()):
+        if not any(seen.voter_statuses()):
             raise RPCTimeout("etcd is full, and is not compacted: no member has told its size")
         target = with_other_volume(target, seen)
         if (unknown := unknown_sizes(target, seen)).volume:
@@ -78,7 +78,7 @@ class RoundDiskCheck:
 
 
 async def _needs_size(
-    member: MemberClient, target: Target, seen: Observation, count: Values
+    member: MemberClient, target: Target, seen: ClusterStatus, count: Values
 ) -> bool:
     """Return whether only an unknown size could show that the members bear another fill.
 
@@ -91,8 +91,8 @@ async def _needs_size(
     past = await read_past_writes(member)
 
     def needs_size(live: int) -> bool:
-        writer = Writer(past.entry(in_use, live, quota), rate=math.inf)
+        writer = FillingWrites(past.entry(in_use, live, quota), rate=math.inf)
         found = overloads(target, seen, quota, NextFill.after_rescue(quota, live), writer)
-        return any(each.lacks_size for each in found)
+        return any(each.size_is_unknown for each in found)
 
-    return needs_size(0) and needs_size((await count() or ValueSizes()).bytes)
+    return needs_size(0) and needs_size((await count() or ValueSizes()).total_bytes)

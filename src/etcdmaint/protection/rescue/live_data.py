@@ -238,7 +238,7 @@ class LiveData:
         self._revision = self._checked_revision = revision
         self._deletions = deletions
         self._deleted = 0.0
-        self._values = ValueSizes.of(sizes.items())
+        self._values = ValueSizes.from_size_counts(sizes.items())
         self.leases = await count_leases(member, self._timeout)
         self._rest_until = self._after_rest(began)
 

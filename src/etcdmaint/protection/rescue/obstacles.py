@@ -44,7 +44,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health.control_plane.probes import Probes
-from etcdmaint.health.observation import judge
+from etcdmaint.health.observation import require_healthy
 from etcdmaint.health.room.disk import disk_of
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.health.versions import refused_releases
@@ -203,8 +203,8 @@ class Obstacles:
         observation = self._sampler.observation
         if AlarmKind.CORRUPT in self._sampler.alarms:
             return Condition(False, NotProtected.CORRUPT, "the CORRUPT alarm is armed")
-        # A voter that has answered (`voices`) runs a release that can lose data in a defragmentation.
-        if unsafe := refused_releases(status.version for _, status in observation.voices()):
+        # A voter that has answered (`voter_statuses`) runs a release that can lose data in a defragmentation.
+        if unsafe := refused_releases(status.version for _, status in observation.voter_statuses()):
             why = f"it will not defragment {next(iter(unsafe.values()))}"
             return Condition(False, UnsafeEtcdVersion.reason, why)
         for member in members:
@@ -217,7 +217,7 @@ class Obstacles:
                 why = f"the container of member {member} has restarted {desired.restarts} times"
                 return Condition(False, NotProtected.RESTARTS, why)
         try:
-            judge(replace(observation, metrics={}), desired=target.desired_members)
+            require_healthy(replace(observation, metrics={}), desired=target.desired_members)
         except ClusterNotHealthy as refused:
             if refused.reason in _LASTING_REASONS:
                 return Condition(False, refused.reason, str(refused))

@@ -55,10 +55,10 @@ from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.checks.availability import ArmedAlarm
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.defragmenting import DEFRAGMENTING, may_be_blocked
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.disk import Disk, disk_of
 from etcdmaint.health.room.fit import disk_need, largest_copy, wal_of_history
-from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
 from etcdmaint.protection.rescue.history_cut import (
@@ -493,7 +493,7 @@ class Rescue:
         if due and not self._finished:
             await self._check(connection)
         target = await self.deps.environment.look()
-        observation = Observation(
+        observation = ClusterStatus(
             members=connection.cluster.members, statuses={}, names=target.member_names
         )
         names = sorted(map(observation.name, due))
@@ -567,7 +567,7 @@ class Rescue:
         rows = [row for run in self._runs for row in run.state.rows]
         if rows and all(row.quota_bytes or row.role is MemberRole.LEARNER for row in rows):
             return Rule(
-                quota_usage_above=NEARLY_FULL, fragmentation_above=_FREE_SHARE, min_reclaim=0
+                quota_usage_above=NEARLY_FULL_SHARE, fragmentation_above=_FREE_SHARE, min_reclaim=0
             )
         return Rule(all=True)
 
@@ -696,7 +696,7 @@ def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:
 
 def _is_packed(status: MemberStatus) -> bool:
     """Whether a file has too few free pages to go from full to less than nearly full, whatever its quota."""
-    return status.db_size_in_use > NEARLY_FULL / HEADROOM_LIMIT * status.db_size
+    return status.db_size_in_use > NEARLY_FULL_SHARE / HEADROOM_LIMIT * status.db_size
 
 
 def _heals_without_compaction(row: MemberRow, disk: Disk | None) -> bool:
@@ -712,4 +712,4 @@ def _heals_without_compaction(row: MemberRow, disk: Disk | None) -> bool:
     wal = disk.wal if disk.measured else wal_of_history(file)
     fits = disk_need(file, largest_copy(in_use), disk.size, wal).total <= disk.size
     # Where the quota is not known, the alarm is disarmed at half the size of the full file.
-    return fits and in_use <= (NEARLY_FULL * row.quota_bytes if row.quota_bytes else file / 2)
+    return fits and in_use <= (NEARLY_FULL_SHARE * row.quota_bytes if row.quota_bytes else file / 2)

@@ -8,7 +8,7 @@ All objects count as alike. Batches are largest if no other value lies between t
 are smallest if all other values do, and the file has no usable free page. Only the purge finds out which it is,
 so the estimate is a range.
 
-`usage.spare` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
+`usage.bytes_below_quota` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
 to other clients. A compaction needs room too: it copies the values that share a page with a deleted one.
 """
 
@@ -81,7 +81,9 @@ def count_compactions(
     if not objects.number or has_room(usage, objects.written, objects.number):
         return CompactionCount()
     # The first compaction frees all earlier history.
-    usage = replace(usage, in_use=max(min(usage.in_use, usage.values.bytes), objects.freed, 1))
+    usage = replace(
+        usage, in_use=max(min(usage.in_use, usage.values.total_bytes), objects.freed, 1)
+    )
     if objects.are_owners:
         # Their dependents may lie beside any value, so a batch is sized for a compaction in one step.
         number = _simulate(usage, objects, math.inf)
@@ -90,7 +92,7 @@ def count_compactions(
     least = _simulate(usage, objects, 0.0)
     # The worst case: all other values lie between them. A few large values, which a sample can miss, make all
     # copies count.
-    usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
+    usage = replace(usage, values=ValueSizes.from_size_counts([(usage.in_use, 1)]))
     other_bytes_per_object = (usage.in_use - objects.freed) / objects.number
     most = _simulate(usage, objects, other_bytes_per_object, is_scattered=True)
     return CompactionCount(least, max(least, most), history)
@@ -105,7 +107,7 @@ def _simulate(
     `is_scattered`, the first batch and its compaction grow the file up to the reserve for other clients.
     """
     reserve = purge_reserve(usage)
-    spare = reserve if is_scattered else usage.spare
+    spare = reserve if is_scattered else usage.bytes_below_quota
     compactions = 1
     remaining = objects.number
     previous_batch = 0
@@ -119,7 +121,9 @@ def _simulate(
         usage = _after_writing(usage, objects, deleted)
         freed_bytes = (objects.written + objects.freed) * deleted // objects.number
         usage = replace(
-            usage, in_use=max(0, usage.in_use - freed_bytes), spare=min(usage.spare, spare)
+            usage,
+            in_use=max(0, usage.in_use - freed_bytes),
+            bytes_below_quota=min(usage.bytes_below_quota, spare),
         )
         # Batches have stopped growing, so the purge takes a part of the reserve, if it still can.
         if deleted <= previous_batch:
@@ -136,7 +140,9 @@ def _simulate(
 def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: int) -> QuotaUsage:
     """Return etcd's usage after so many of the objects were written once more."""
     in_use = usage.in_use + objects.written * deleted // objects.number
-    return replace(usage, in_use=in_use, spare=min(usage.spare, usage.quota - in_use))
+    return replace(
+        usage, in_use=in_use, bytes_below_quota=min(usage.bytes_below_quota, usage.quota - in_use)
+    )
 
 
 def _overflows(

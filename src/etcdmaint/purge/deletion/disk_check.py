@@ -46,7 +46,7 @@ async def require_disk_room(
                 "--volume-size, or select fewer objects",
             )
         # The rescue's defragmentation writes a copy of all that stays.
-        needed_bytes += disk.copy_of(max(0, disk.status.db_size_in_use - freed_bytes))
+        needed_bytes += disk.space_for_copy(max(0, disk.status.db_size_in_use - freed_bytes))
         if needed_bytes > disk.free and await has_nospace(etcd.cluster, etcd.timeout):
             warnings.append(
                 f"these deletions and the rescue's copy need up to {format_size(needed_bytes)}. {disk_text}. "

@@ -107,7 +107,9 @@ class PurgeInEtcd(PurgeWithinQuota):
             usage = await self._measure()
             # Assume that the rescue shrinks the file to the bytes in use, less the purged objects.
             live = max(0, usage.in_use - self.plain.stored_bytes - self.owners.stored_bytes)
-            after_rescue = QuotaUsage(in_use=live, quota=usage.quota, spare=usage.quota - live)
+            after_rescue = QuotaUsage(
+                in_use=live, quota=usage.quota, bytes_below_quota=usage.quota - live
+            )
             return has_room(after_rescue, sum(sizes), len(sizes))
         return False
 

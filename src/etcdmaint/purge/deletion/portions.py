@@ -6,7 +6,7 @@ is the portions between two compactions. Its compaction frees both revisions of 
 batch can be larger. The loop itself is in the base class `Portions`, which calls the methods here.
 
 Names here call a batch a *round*. The base class has `_written`, the deletions of this batch so far, and
-`_usage`, the last measurement, whose `spare` is by how many bytes the file is below the quota. The *reserve* is
+`_usage`, the last measurement, whose `bytes_below_quota` is by how many bytes the file is below the quota. The *reserve* is
 the part of that which is left to other clients. *Neighbors* are the values that share a page with a removed
 object. A compaction copies them, and so needs room too.
 """
@@ -190,7 +190,9 @@ class PortionedPurge(Portions[PendingDeletion]):
             return self._round.reserve < before
         size = sum(each.size for each in self.objects[self._next - deleted : self._next])
         # If the file grew by less than half of what was written, etcd has reused freed pages.
-        self._uses_free_pages = self._round.start.spare - self._usage.spare < size / 2
+        self._uses_free_pages = (
+            self._round.start.bytes_below_quota - self._usage.bytes_below_quota < size / 2
+        )
         await self._compact()
         # No object of this batch was removed, so it has freed nothing. Go on only if the next object fits
         # without a smaller reserve, or once objects are removed after all.

@@ -22,7 +22,7 @@ from etcdmaint.compression.resources import Location
 from etcdmaint.errors import ClusterNotHealthy, EtcdError
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.room.fit import QuotaUsage, has_room, tombstones_need_portions
-from etcdmaint.health.room.quota import NEARLY_FULL
+from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.purge.count import ObjectsToDelete
 from etcdmaint.purge.deletion.compaction_count import (
     CompactionCount,
@@ -215,7 +215,7 @@ class PurgeWithinQuota(ABC):
             most_in_portion=max_portion,
         )
         if (end := await purging.run()) is not PurgeEnd.DONE:
-            raise self._no_room_error(_ADVICE[end].format(enlarge=self._last_usage.enlarge))
+            raise self._no_room_error(_ADVICE[end].format(enlarge=self._last_usage.enlarge_advice))
 
     def _why_deletion_stops(self, error: ClusterNotHealthy) -> str:
         """Return the reason that the result gives for the objects that were not deleted."""
@@ -235,11 +235,13 @@ class PurgeWithinQuota(ABC):
     @property
     def _limit_name(self) -> str:
         """What limited the file at the last measurement."""
-        return "room on the disk" if self._last_usage.disk else "quota"
+        return "room on the disk" if self._last_usage.limiting_disk_text else "quota"
 
     def _advise_shrinking(self) -> None:
         """Advise a compaction and a defragmentation if the file was nearly full when last measured."""
-        if (file_share := 1 - self._last_usage.spare / self._last_usage.quota) > NEARLY_FULL:
+        if (
+            file_share := 1 - self._last_usage.bytes_below_quota / self._last_usage.quota
+        ) > NEARLY_FULL_SHARE:
             self.environment.note(
                 f"etcd's file still takes {file_share:.0%} of its {self._limit_name}. To shrink it, run "
                 "`etcdmaint compact`, and then `etcdmaint defrag`"
@@ -260,7 +262,9 @@ class PurgeWithinQuota(ABC):
         self._last_usage = usage = replace(sizes, values=values)
         pending_bytes = self._uncollected.bytes_to_write
         return replace(
-            usage, in_use=usage.in_use + pending_bytes, spare=usage.spare - pending_bytes
+            usage,
+            in_use=usage.in_use + pending_bytes,
+            bytes_below_quota=usage.bytes_below_quota - pending_bytes,
         )
 
     async def _measure(self) -> QuotaUsage:
@@ -308,7 +312,7 @@ class PurgeWithinQuota(ABC):
         if self.history_seconds is None:
             raise self._no_room_error(
                 "Run the same command with --history=75s, which deletes them in batches and compacts "
-                f"between those. Or {self._last_usage.enlarge}."
+                f"between those. Or {self._last_usage.enlarge_advice}."
             )
         if self._uncollected:
             self.environment.note("waiting for the garbage collector to delete dependents")
@@ -327,5 +331,6 @@ class PurgeWithinQuota(ABC):
             due = format_count(len(self._uncollected), "dependent", "dependents")
             advice = f"The garbage collector has still to delete {due}. {advice}"
         return ClusterNotHealthy(
-            "NoRoom", f"etcd has no room. {self._why_room_is_needed}. {usage.shortage}. {advice}"
+            "NoRoom",
+            f"etcd has no room. {self._why_room_is_needed}. {usage.shortage_text}. {advice}",
         )

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.health.room.fit import QuotaUsage, can_hold, file_room, headroom
+from etcdmaint.health.room.fit import QuotaUsage, allowed_file_growth, headroom, keeps_headroom
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.plan import ResourcePlan
 
@@ -16,17 +16,17 @@ FITS: Final = Condition(True, "Fits", "etcd has room for the current objects und
 def fits(rows: Sequence[ResourcePlan], usage: QuotaUsage) -> Condition:
     """Return whether etcd has room for the resources that grow under a policy. The message names no size."""
     growing = [row for row in rows if row.growth]
-    if growing and file_room(usage) < 0 and headroom(usage) > 0:
+    if growing and allowed_file_growth(usage) < 0 and headroom(usage) > 0:
         message = (
             "etcd's file has almost reached the quota, and values will grow: defragment it first, with "
             "`etcdmaint defrag --all`"
         )
         return Condition(False, "NoRoom", message)
-    if not growing or can_hold(usage, sum(row.growth for row in growing)):
+    if not growing or keeps_headroom(usage, sum(row.growth for row in growing)):
         return FITS
     # If the resources whose growth is known do not fit by themselves, the answer is certain.
     known = [row for row in growing if not row.growth_unknown]
-    if known and not can_hold(usage, sum(row.growth for row in known)):
+    if known and not keeps_headroom(usage, sum(row.growth for row in known)):
         message = (
             f"etcd has no room to store {format_list(row.name for row in known)} uncompressed: raise "
             "--quota-backend-bytes, or delete objects"

@@ -4,8 +4,8 @@ A *rewrite* stores values again, compressed or uncompressed. Each new value take
 the old one. So in a nearly full etcd it writes in *batches*, with a compaction after each. `batches` carries
 that out, and the commands print the prediction before they ask. `done` is the number of values written so far.
 
-All sizes are bytes. `usage.spare` is by how much the file is below the quota, so `quota - spare` is its size.
-`file_room` is by how much it may still grow. `work.defragmented(done)` is its size after a defragmentation at
+All sizes are bytes. `usage.bytes_below_quota` is by how much the file is below the quota, so `quota - spare` is its size.
+`allowed_file_growth` is by how much it may still grow. `work.defragmented(done)` is its size after a defragmentation at
 that point, and `work.end_of_batch(usage, first)` the index after the last value that fits into a batch.
 """
 
@@ -14,7 +14,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from etcdmaint.health.room.fit import QuotaUsage, file_room
+from etcdmaint.health.room.fit import QuotaUsage, allowed_file_growth
 from etcdmaint.quantities import format_duration
 from etcdmaint.rollout.rewrite.worklist import Worklist
 
@@ -27,7 +27,7 @@ def may_shrink(work: Worklist, usage: QuotaUsage, done: int) -> bool:
 
     It need not, because it packs some values less tightly than writes do.
     """
-    return work.defragmented(done) < usage.quota - usage.spare
+    return work.defragmented(done) < usage.quota - usage.bytes_below_quota
 
 
 def is_worth_defragmenting(
@@ -38,8 +38,10 @@ def is_worth_defragmenting(
     `usage` is that of a compacted etcd. Where the new sizes are only upper bounds, the batches that are left
     are estimated from the number of values in the `last_batch`.
     """
-    shrunk = replace(usage, spare=usage.quota - max(usage.in_use, work.defragmented(done)))
-    if file_room(shrunk) <= max(0, 2 * file_room(usage)):
+    shrunk = replace(
+        usage, bytes_below_quota=usage.quota - max(usage.in_use, work.defragmented(done))
+    )
+    if allowed_file_growth(shrunk) <= max(0, 2 * allowed_file_growth(usage)):
         return False
     if not work.is_exact:
         return len(work.values) - done > 2 * last_batch > 0
@@ -88,7 +90,9 @@ def forecast_batches(
     if not first and work.fits_at_once(usage):
         return BatchForecast()
     total = len(work.values)
-    usage = replace(usage, history=0, in_use=min(usage.in_use, work.defragmented(first)))
+    usage = replace(
+        usage, uncompacted_revisions=0, in_use=min(usage.in_use, work.defragmented(first))
+    )
     done = first
     batches = 0
     while done < total and batches < _MAX_SIMULATED_BATCHES:
@@ -96,14 +100,14 @@ def forecast_batches(
         # `end == done`: not even one value fits.
         is_needed = end == done and may_shrink(work, usage, done)
         if defragments and (is_needed or is_worth_defragmenting(work, usage, done)):
-            usage = replace(usage, spare=usage.quota - work.defragmented(done))
+            usage = replace(usage, bytes_below_quota=usage.quota - work.defragmented(done))
             end = work.end_of_batch(usage, done)
         if end == done:
             return BatchForecast(batches, total - done)
         peak = usage.in_use + work.new_bytes(done, end)
-        spare = min(usage.spare, usage.quota - peak)
+        spare = min(usage.bytes_below_quota, usage.quota - peak)
         in_use = usage.in_use + work.defragmented(end) - work.defragmented(done)
-        usage = replace(usage, in_use=in_use, spare=spare)
+        usage = replace(usage, in_use=in_use, bytes_below_quota=spare)
         batches += 1
         done = end
     # Scale up if the simulation has stopped early: 100 batches for a quarter of the values make 400.

@@ -8,7 +8,7 @@ compaction.
 
 The base class keeps `_written` (the values sent in this batch), `_grown` (the bytes in use that they have
 added), `_history` (the earlier revisions that are not compacted) and `_usage` (the last measurement).
-`_usage.spare` is by how many bytes the file is below the quota.
+`_usage.bytes_below_quota` is by how many bytes the file is below the quota.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from etcdmaint.errors import ClusterNotHealthy
-from etcdmaint.health.room.fit import QuotaUsage, file_room
+from etcdmaint.health.room.fit import QuotaUsage, allowed_file_growth
 from etcdmaint.quantities import format_count
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite.batch_plan import (
@@ -113,7 +113,7 @@ class Batches(Portions[PendingValue]):
         if not work.fits_at_once(self._usage):
             # Refuse at once if not even a compaction that frees everything would help: it cannot shrink the
             # file.
-            compacted = replace(self._usage, in_use=0, history=0)
+            compacted = replace(self._usage, in_use=0, uncompacted_revisions=0)
             # `end_of_batch` is 0 if not even one value fits.
             if not (maker.defragment or work.end_of_batch(compacted, 0)):
                 raise self._no_room()
@@ -182,7 +182,7 @@ class Batches(Portions[PendingValue]):
         cause copies, so they join the earlier history.
         """
         self._history += self._changed_values
-        self._usage = replace(self._usage, history=self._history)
+        self._usage = replace(self._usage, uncompacted_revisions=self._history)
         self._written = 0
         self._grown = 0
         self._batch_began = _now()
@@ -234,7 +234,10 @@ class Batches(Portions[PendingValue]):
                 await self._refresh()
                 # A compaction's copies may fit into no free page, so its steps can use up the room that a
                 # defragmentation has made. Only then can another one help.
-                has_used_room = file_room(before) > 0 and self._usage.spare < before.spare / 2
+                has_used_room = (
+                    allowed_file_growth(before) > 0
+                    and self._usage.bytes_below_quota < before.bytes_below_quota / 2
+                )
                 if (attempt and not has_used_room) or not await self._defragment():
                     raise
 
@@ -245,7 +248,7 @@ class Batches(Portions[PendingValue]):
             return False
         await self.maker.defragment()
         await self._refresh()
-        self._defragmenting_helps = self._usage.spare > before.spare
+        self._defragmenting_helps = self._usage.bytes_below_quota > before.bytes_below_quota
         return True
 
     def _no_room(self) -> ClusterNotHealthy:
@@ -258,8 +261,8 @@ class Batches(Portions[PendingValue]):
             )
         return ClusterNotHealthy(
             "NoRoom",
-            f"etcd has no room, and {left} left to write. {usage.shortage}. "
-            f"{remedy}, or {usage.enlarge}. Then run this command again.",
+            f"etcd has no room, and {left} left to write. {usage.shortage_text}. "
+            f"{remedy}, or {usage.enlarge_advice}. Then run this command again.",
         )
 
 

@@ -18,8 +18,8 @@ from functools import cached_property
 from itertools import accumulate
 
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.room.fit import PAGE, QuotaUsage, ValueSizes, room_in_batch
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.room.fit import PAGE_BYTES, QuotaUsage, ValueSizes, room_in_batch
+from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.packed_rows import PackedList, PackedRows
 from etcdmaint.storage.room.neighbors import Neighbors
@@ -51,7 +51,7 @@ class Worklist:
         self._lengths = PackedRows()
         self._sizes = Counter[int]()
         # A page is copied whole, also if little stays on it.
-        self._neighbors = Neighbors(self._revisions(), slack=PAGE)
+        self._neighbors = Neighbors(self._revisions(), slack=PAGE_BYTES)
 
     def take(self, entries: Sequence[KeyValue]) -> None:
         """Record the revision and size of scanned values, whether they are to be written or not."""
@@ -103,7 +103,7 @@ class Worklist:
             return 0
         # The share of the store that is not rewritten yet shrinks like the whole. For example, with 75 % left
         # of a store that packs into 400 MB, and 20 MB of new values, the file has 320 MB.
-        unwritten = 1 - self.old_bytes(0, done) / max(1, self._stored.bytes)
+        unwritten = 1 - self.old_bytes(0, done) / max(1, self._stored.total_bytes)
         return int(unwritten * self._packed_bytes) + self.new_bytes(0, done)
 
     def room(self, usage: QuotaUsage, first: int, end: int, size: int, staying: int = 0) -> int:
@@ -142,12 +142,12 @@ class Worklist:
 
     @cached_property
     def _stored(self) -> ValueSizes:
-        return ValueSizes.of(self._sizes.items())
+        return ValueSizes.from_size_counts(self._sizes.items())
 
     @cached_property
     def _packed_bytes(self) -> int:
         """What all scanned values take in a defragmented file. They share pages, so their order matters."""
-        pages = Packer()
+        pages = PagePacker()
         pages.add_all(length for _, length in self._lengths.drain())
         return pages.bytes
 
@@ -163,7 +163,7 @@ class Worklist:
     @cached_property
     def _new_sums(self) -> Sequence[int]:
         """Running totals of what the values take once they are written."""
-        pages = Packer()
+        pages = PagePacker()
         sums = array("Q", [0])
         for value in self.values:
             pages.add(len(value.key) + value.size)

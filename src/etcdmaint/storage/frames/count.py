@@ -18,7 +18,7 @@ from etcdmaint.compression.unframing import unframe_encrypted
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, FrameError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.storage.frames.value_search import ValueSearch, is_frame
 
 if TYPE_CHECKING:
@@ -38,8 +38,8 @@ class FrameCount:
     growth: int = 0
     unopened: int = 0
     resources: Counter[str] = field(default_factory=Counter)
-    _pages_now: Packer = field(default_factory=Packer, compare=False)
-    _pages_then: Packer = field(default_factory=Packer, compare=False)
+    _pages_now: PagePacker = field(default_factory=PagePacker, compare=False)
+    _pages_then: PagePacker = field(default_factory=PagePacker, compare=False)
 
     @property
     def file_growth(self) -> int:

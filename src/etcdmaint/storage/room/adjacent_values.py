@@ -20,12 +20,12 @@ from operator import itemgetter
 from typing import Final
 
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.room.fit import NEIGHBORS, PAGE, ValueSizes
+from etcdmaint.health.room.fit import NEIGHBORS_PER_VALUE, PAGE_BYTES, ValueSizes
 from etcdmaint.storage.packed_rows import PackedRows
 from etcdmaint.storage.usage import size_of
 
 # The bytes within which values are copied, on each side of a deleted one. None counts for more than a page.
-_REACH: Final = NEIGHBORS * PAGE
+_REACH: Final = NEIGHBORS_PER_VALUE * PAGE_BYTES
 # A copied value can reuse the page that was freed 3,000 entries before it. Twice that allows for a slow read.
 _WINDOW_ENTRIES: Final = 6000
 
@@ -37,7 +37,7 @@ def _largest(sizes: Iterable[int], reach: float) -> Iterator[int]:
             if reach <= 0:
                 return
             yield size
-            reach -= min(size, PAGE)
+            reach -= min(size, PAGE_BYTES)
 
 
 class AdjacentValues:
@@ -79,8 +79,8 @@ class AdjacentValues:
             if near:
                 is_whole = is_new or lost or len(staying) <= 1
                 # A transaction that is known to lose no key is touched only at its ends.
-                copied.update(staying if is_whole else _largest(staying, 2 * (_REACH + PAGE)))
-        return ValueSizes.of(copied.items())
+                copied.update(staying if is_whole else _largest(staying, 2 * (_REACH + PAGE_BYTES)))
+        return ValueSizes.from_size_counts(copied.items())
 
     def densest(self, deleted_keys: float) -> int:
         """Return the most bytes of those values that a compaction copies before it uses pages again.
@@ -112,7 +112,7 @@ class AdjacentValues:
         unlocated_writes = self._puts + 2 * deleted_keys
         for is_new, lost, staying in self._revisions():
             deletes.append(lost > 0)
-            widths.append(min(_REACH, sum(min(size, PAGE) for size in staying)))
+            widths.append(min(_REACH, sum(min(size, PAGE_BYTES) for size in staying)))
             unlocated_writes -= len(staying) + lost if is_new else 0
         is_near = bytearray(len(deletes))
         # In both directions, mark the revisions that are within `_REACH` bytes of one that loses a key.

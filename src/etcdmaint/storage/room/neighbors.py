@@ -16,7 +16,7 @@ from itertools import chain, groupby, islice, repeat
 from typing import NamedTuple
 
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health.room.fit import NEIGHBORS, copied_beside
+from etcdmaint.health.room.fit import NEIGHBORS_PER_VALUE, max_copied_for_one_revision
 from etcdmaint.storage.packed_rows import PackedList, PackedRows
 from etcdmaint.storage.usage import size_of
 
@@ -40,7 +40,7 @@ class Neighbors:
     """The values around the objects that are deleted, whose `revisions` are sorted.
 
     A page has at least two values, and one that is left alone is merged with the next page. So a removal copies
-    up to NEIGHBORS (3) values. `copied_beside(n)` is their bytes if each has at most n, and at least a page.
+    up to NEIGHBORS (3) values. `max_copied_for_one_revision(n)` is their bytes if each has at most n, and at least a page.
 
     Gap n holds the other values that were written between object n - 1 and object n. `slack` is the bytes
     that are added to each gap with any value.
@@ -61,15 +61,20 @@ class Neighbors:
         """Return the most bytes that are copied for the objects with the numbers `first` to `end` - 1."""
         gaps = self._gaps
         # The pages at both ends also hold objects of other portions, and the gaps between those.
-        low = max(0, first - NEIGHBORS)
-        high = min(len(gaps) - 1, end + NEIGHBORS)
+        low = max(0, first - NEIGHBORS_PER_VALUE)
+        high = min(len(gaps) - 1, end + NEIGHBORS_PER_VALUE)
         # The sum of `copied` over the gaps `low` to `high`.
         in_gaps = gaps[high].copied_before + gaps[high].copied - gaps[low].copied_before
         # Once the earlier objects are removed, any value before them can be a neighbor.
         before = max(sum(gap.object for gap in gaps[low:first]), gaps[low].earlier)
         after = sum(gap.object for gap in gaps[end:high])
         # At each of the two ends, allow for one more page, and for the rest of a transaction.
-        return in_gaps + before + after + 2 * (copied_beside(0) + self._max_transaction_bytes)
+        return (
+            in_gaps
+            + before
+            + after
+            + 2 * (max_copied_for_one_revision(0) + self._max_transaction_bytes)
+        )
 
     def object_sizes(self) -> Iterator[int]:
         """Yield what each object takes in the file, and then 0."""
@@ -93,7 +98,7 @@ class Neighbors:
         copied_before = 0
         earlier_bytes = 0
         largest_earlier = 0
-        last_staying = deque[int](maxlen=NEIGHBORS)
+        last_staying = deque[int](maxlen=NEIGHBORS_PER_VALUE)
         for revision, objects in groupby(chain(self._revisions, [math.inf])):
             same_revision = list[int]()
             gap_bytes = 0
@@ -114,7 +119,7 @@ class Neighbors:
             last_staying.extend(staying)
             # Only the values at a gap's two ends share a page with a deleted object. For example, of a gap of
             # 100 values of 8 KiB, 2 * 3 are copied, which is 48 KiB.
-            copied = min(gap_bytes, 2 * copied_beside(largest)) + sum(staying)
+            copied = min(gap_bytes, 2 * max_copied_for_one_revision(largest)) + sum(staying)
             copied += self._slack * (bool(gap_bytes) + min(object_count, len(staying)))
             gap_bytes = gap_bytes + sum(staying)
             largest = max([largest, *staying])
@@ -123,7 +128,7 @@ class Neighbors:
                     object_bytes,
                     copied_before,
                     copied,
-                    min(earlier_bytes, NEIGHBORS * largest_earlier),
+                    min(earlier_bytes, NEIGHBORS_PER_VALUE * largest_earlier),
                     sum(last_staying),
                 )
                 copied_before = copied_before + copied

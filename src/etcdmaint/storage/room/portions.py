@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Final, Generic, TypeVar
 
 from etcdmaint.health.room.fit import QuotaUsage, has_room
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.room.pages import PagePacker
 
 Item = TypeVar("Item")
 
@@ -56,7 +56,7 @@ class Portions(ABC, Generic[Item]):
 
     def _file_sizes(self, items: Sequence[Item]) -> Iterator[int]:
         """Yield what the first item takes in the file, what the first two take, and so on."""
-        pages = Packer()
+        pages = PagePacker()
         for item in items:
             pages.add(self._size_of(item))
             yield pages.bytes
@@ -71,7 +71,7 @@ class Portions(ABC, Generic[Item]):
 
     async def _refresh(self) -> None:
         """Measure etcd again, and add what it has grown by to `_grown`."""
-        usage = replace(await self._measure(), history=self._history)
+        usage = replace(await self._measure(), uncompacted_revisions=self._history)
         if self._written:
             # The growth is measured, not added up, because the sizes of items may be only upper bounds.
             self._grown += max(0, usage.in_use - self._usage.in_use)

@@ -69,11 +69,20 @@ async def usage_of(
                 member = next(each for each in cluster.members if each.id == member_id)
                 largest = status.db_size + room
                 usages.append(
-                    QuotaUsage(status.db_size_in_use, largest, room, disk=f"{member} has {disk}")
+                    QuotaUsage(
+                        status.db_size_in_use,
+                        largest,
+                        room,
+                        limiting_disk_text=f"{member} has {disk}",
+                    )
                 )
     fullest = max(usages, key=QuotaUsage.share, default=QuotaUsage())
-    tightest = min(usages, key=lambda each: each.spare, default=fullest)
-    return replace(fullest, spare=tightest.spare, disk=tightest.disk)
+    tightest = min(usages, key=lambda each: each.bytes_below_quota, default=fullest)
+    return replace(
+        fullest,
+        bytes_below_quota=tightest.bytes_below_quota,
+        limiting_disk_text=tightest.limiting_disk_text,
+    )
 
 
 async def _read_disk(

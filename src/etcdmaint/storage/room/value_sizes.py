@@ -43,7 +43,9 @@ class ValueSizeSampler:
     def use(self, live: LiveSample, taken_at: float) -> None:
         """Go by this sample until it is too old."""
         self.live = live
-        self.latest = ValueSizes.of((file_bytes(size), number) for size, number in live)
+        self.latest = ValueSizes.from_size_counts(
+            (file_bytes(size), number) for size, number in live
+        )
         self.taken_at = taken_at
 
     async def usage(

@@ -24,7 +24,7 @@ from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
-from etcdmaint.health.room.next_fill import NextFill, Writer, overloads
+from etcdmaint.health.room.next_fill import FillingWrites, NextFill, overloads
 from etcdmaint.host import addresses, volume
 from etcdmaint.host.known_places import known_place
 from etcdmaint.kube.client import Forbidden
@@ -280,8 +280,8 @@ async def test_a_disk_near_that_threshold_has_room_for_a_copy_but_not_for_a_long
         assert not why_copy_does_not_fit(target, status(1, alike=True), None, full, urgent=urgent)
     seen = observation(statuses={1: status(1, alike=True, version="3.7.3")})
     lacking = partial(overloads, target, seen, 2 * GIB, NextFill.after_rescue(2 * GIB, GIB))
-    assert lacking(Writer(1000)) == []
-    overload, *_ = lacking(Writer(250_000))
+    assert lacking(FillingWrites(1000)) == []
+    overload, *_ = lacking(FillingWrites(250_000))
     assert overload.why.endswith("less than the 15Gi that the kubelet wants free")
 
 

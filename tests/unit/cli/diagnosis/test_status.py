@@ -24,7 +24,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Header, Member, MemberStatus, RangeResult
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.survey import Scrape, Survey
 from etcdmaint.kube.client import Unavailable
 
@@ -60,13 +60,13 @@ def report(
     quota_bytes: int | None = None,
 ) -> ClusterReport:
     """A report about these answers."""
-    observation = Observation(members=members, statuses=statuses, metrics=metrics or {})
+    observation = ClusterStatus(members=members, statuses=statuses, metrics=metrics or {})
     held = HeldLock(lock, 1, 0) if isinstance(lock, LockValue) else lock
     answers = Survey(
         cluster_id=0xC0FFEE,
         observation=observation,
         read_error=read_error_of(held),
-        latest=Scrape(time.time(), observation.metrics),
+        latest_scrape=Scrape(time.time(), observation.metrics),
         quota_bytes=quota_bytes,
     )
     endpoints = {member.id: member.client_urls[0] for member in members if member.started}

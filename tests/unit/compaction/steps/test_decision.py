@@ -13,7 +13,10 @@ from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.health.room.members import MemberDisk
 
 MIB = 1 << 20
-SMALL, LARGE = ValueSizes.of([(1000, 1000)]), ValueSizes.of([(MIB, 900)])
+SMALL, LARGE = (
+    ValueSizes.from_size_counts([(1000, 1000)]),
+    ValueSizes.from_size_counts([(MIB, 900)]),
+)
 HISTORY = Backlog(1000, 1000)
 # Each deleted revision copies three values of 1 MiB.
 TIGHT = CompactionRoom(free=60 * MIB, in_use=900 * MIB, values=LARGE)
@@ -73,5 +76,7 @@ def test_history_that_is_not_counted_is_not_divided():
 )
 def test_a_disk_without_metrics_needs_room_for_the_copies_beside_a_snapshot(metrics, fits):
     disk = MemberDisk(Member(1, "m"), Disk(STATUS, metrics, 500 * MIB, 0))
-    room = CompactionRoom(is_full=True, disks=[disk], values=ValueSizes.of([(MIB // 16, 14_400)]))
+    room = CompactionRoom(
+        is_full=True, disks=[disk], values=ValueSizes.from_size_counts([(MIB // 16, 14_400)])
+    )
     assert decide_room(room, HISTORY).is_all is fits

@@ -12,8 +12,8 @@ from tests.unit.compaction.history import HistoryScene
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, now, timeless
 
 GOAL = 200
-SMALL = ValueSizes.of([(1000, 10)])
-LARGE = ValueSizes.of([(MIB, 1700)])
+SMALL = ValueSizes.from_size_counts([(1000, 10)])
+LARGE = ValueSizes.from_size_counts([(MIB, 1700)])
 
 
 @pytest.fixture
@@ -91,13 +91,13 @@ def test_the_wait_for_a_snapshot_ends_when_there_is_room(scene):
 @pytest.mark.parametrize("tells", [True, False])
 def test_without_metrics_the_steps_leave_room_for_a_snapshot_that_is_not_seen(scene, tells):
     """Beside a snapshot, no copy takes the place of an earlier one."""
-    scene.world.tells, values = tells, ValueSizes.of([(MIB // 16, 27_000)])
+    scene.world.tells, values = tells, ValueSizes.from_size_counts([(MIB // 16, 27_000)])
     compact(scene, values=values, goal=2000)
     assert (scene.compacted, len(scene.compactions) == 1) == (2000, tells)
 
 
 def test_metrics_that_could_miss_a_snapshot_give_the_same_steps_as_none_and_no_wait(scene):
-    blind, values = HistoryScene(compacted=10), ValueSizes.of([(MIB // 16, 27_000)])
+    blind, values = HistoryScene(compacted=10), ValueSizes.from_size_counts([(MIB // 16, 27_000)])
     blind.world.tells, blind.world.revision = False, scene.world.revision
     scene.shown, scene.shown_by = {"undercounts_grpc_calls": True}, (3,)
     for each in scene, blind:
@@ -109,7 +109,7 @@ def test_metrics_that_could_miss_a_snapshot_give_the_same_steps_as_none_and_no_w
 def test_a_snapshot_that_could_be_missed_is_no_reason_to_refuse(scene):
     """Beside a snapshot, this deletion would copy all values."""
     scene.world.tells, scene.bulk_at = False, 50
-    values = ValueSizes.of([(MIB // 16, 27_000)])
+    values = ValueSizes.from_size_counts([(MIB // 16, 27_000)])
     compact(scene, values=values, beside_one=values)
     assert (49 in scene.compactions, scene.compacted) == (True, GOAL)
 
@@ -145,9 +145,9 @@ def test_ordinary_revisions_are_not_passed_one_by_one(scene):
 def test_the_last_resort_is_one_step_that_leaves_a_hundredth_of_the_quota(scene):
     scene.bulk_at = 11
     with pytest.raises(ClusterNotHealthy) as refused:
-        compact(scene, spare=60 * MIB, values=ValueSizes.of([(MIB, 45)]))
+        compact(scene, spare=60 * MIB, values=ValueSizes.from_size_counts([(MIB, 45)]))
     assert (refused.value.reason, scene.compactions) == ("NoRoom", [])
-    compact(scene, spare=60 * MIB, values=ValueSizes.of([(MIB, 35)]))
+    compact(scene, spare=60 * MIB, values=ValueSizes.from_size_counts([(MIB, 35)]))
     assert scene.compactions == [GOAL]
 
 

@@ -19,8 +19,8 @@ from etcdmaint.storage.usage import size_of
 from tests.unit.compression.objects import entry
 
 MIB, GIB = 1 << 20, 1 << 30
-SMALL = ValueSizes.of([(2048, 500_000)])
-MIXED = ValueSizes.of([*SMALL.classes, (500_000, 1000)])
+SMALL = ValueSizes.from_size_counts([(2048, 500_000)])
+MIXED = ValueSizes.from_size_counts([*SMALL.size_counts, (500_000, 1000)])
 HISTORY = Backlog(30_000, 30_000)
 
 
@@ -29,12 +29,14 @@ def next_step(usage, free, backlog, beside=None):
 
 
 def holding(values, old=0):
-    return QuotaUsage(values.bytes + old, 2 * GIB, 2 * GIB - values.bytes - old, values)
+    return QuotaUsage(values.total_bytes + old, 2 * GIB, 2 * GIB - values.total_bytes - old, values)
 
 
 @settings(derandomize=True, max_examples=60)
 @given(
-    st.lists(st.tuples(st.integers(60, MIB), st.integers(1, 10**5)), max_size=3).map(ValueSizes.of),
+    st.lists(st.tuples(st.integers(60, MIB), st.integers(1, 10**5)), max_size=3).map(
+        ValueSizes.from_size_counts
+    ),
     st.integers(-MIB, GIB),
     st.builds(
         Backlog,
@@ -60,7 +62,7 @@ def test_many_keys_are_walked_once_unless_large_values_lie_beside_their_history(
 
 def test_large_old_revisions_make_steps_smaller():
     few = Backlog(400, 400)
-    values = ValueSizes.of([(50_000, 10_000)])
+    values = ValueSizes.from_size_counts([(50_000, 10_000)])
     assert next_step(holding(values), 30 * MIB, few) == 104
     assert next_step(holding(values, old=400 * MIB), 30 * MIB, few) == 5
 
@@ -86,7 +88,7 @@ def test_only_values_near_a_deleted_revision_count():
     beside.take_before(map(large, range(2, 101)))
     # Revisions 151 and 152 deleted the keys of 50 and 150.
     beside.take(large(each) for each in range(2, 201) if each not in (50, 150, 151, 152))
-    assert beside.sizes(deleted_keys=2) == ValueSizes.of([(size_of(large(2)), 12)])
+    assert beside.sizes(deleted_keys=2) == ValueSizes.from_size_counts([(size_of(large(2)), 12)])
 
 
 @pytest.mark.parametrize(("version", "deleted", "count"), [(1, 0, 0), (100, 0, 200), (1, 100, 200)])
@@ -95,14 +97,14 @@ def test_transactions_count_only_if_they_may_have_lost_a_key(version, deleted, c
     beside.take(large(each) for each in range(2, 102) for _ in range(2))
     small = entry(b"s", b"", version=version, revision=101)
     beside.take([small._replace(create_revision=2 if version > 1 else 101)])
-    assert dict(beside.sizes(deleted).classes).get(size_of(large(2)), 0) == count
+    assert dict(beside.sizes(deleted).size_counts).get(size_of(large(2)), 0) == count
 
 
 @pytest.mark.parametrize(("quota", "readings"), [(24 * MIB, 3), (2 * GIB, 1)])
 async def test_a_store_is_read_again_only_if_that_is_quick(monkeypatch, quota, readings):
     """Stands in for an etcd with large values throughout, where no reading saves a step."""
-    values = ValueSizes.of([(quota // 2048, 1700)])
-    usage = QuotaUsage(values.bytes, quota, quota - values.bytes, values)
+    values = ValueSizes.from_size_counts([(quota // 2048, 1700)])
+    usage = QuotaUsage(values.total_bytes, quota, quota - values.total_bytes, values)
     history = SimpleNamespace(revision=1701, compacted_revision=1, kept=1700)
     store = AsyncMock(**{"usage.return_value": usage, "read_beside.return_value": values})
     monkeypatch.setattr(_steps, "ask_any_voter", AsyncMock(return_value=(None, [])))

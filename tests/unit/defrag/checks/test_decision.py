@@ -21,7 +21,7 @@ def grows(file, in_use, quota_in):
 def events(points, *others, **changes):
     """A steady flow that expires after an hour."""
     size = points * POINT / 60
-    flow = (Lease(ttl=3600, age=60 * n + 30, size=size, of_kubernetes=True) for n in range(60))
+    flow = (Lease(ttl=3600, age=60 * n + 30, size=size, is_kubernetes=True) for n in range(60))
     return LeaseSample((*flow, *others), 60, **changes)
 
 
@@ -43,8 +43,8 @@ def decide(transfer=None, **observed):
 
 PERSON, BURST, COMPACTS = {"of_policy": False}, {"burst": True}, {"compaction_wait": 200}
 MIGRATION = PERSON | {"waits_for_writes": True}
-PATRONI = Lease(ttl=30, age=4, size=200, renewed_at=10)
-API_SERVER = Lease(ttl=15, age=4, size=200, of_kubernetes=True)
+PATRONI = Lease(ttl=30, age=4, size=200, age_at_renewal=10)
+API_SERVER = Lease(ttl=15, age=4, size=200, is_kubernetes=True)
 BEGUN = LeaseSample(events(60).sample[:10])
 # The action, its reason, and the reasons of the warnings.
 TABLE = {
@@ -134,26 +134,29 @@ TABLE = {
     "Events, just compacted": (leader(events(28), history=18 * POINT), "SKIP ExpiringKeys"),
     "Events, just begun": (leader(BEGUN) | {"write_rate": POINT / 60}, "SKIP ExpiringKeys"),
     "Events, begun and ended": (leader(BEGUN), "MOVE_LEADER"),
-    "few prolonged, a large file": (leader(events(0.1, moved_ago=600)), "MOVE_LEADER"),
-    "few prolonged": (sizes(70, 55) | leader(events(0.1, moved_ago=600)), "SKIP ExpiringKeys"),
-    "prolonged": (leader(events(5, moved_ago=600)), "SKIP ExpiringKeys"),
+    "few prolonged, a large file": (leader(events(0.1, seconds_since_transfer=600)), "MOVE_LEADER"),
+    "few prolonged": (
+        sizes(70, 55) | leader(events(0.1, seconds_since_transfer=600)),
+        "SKIP ExpiringKeys",
+    ),
+    "prolonged": (leader(events(5, seconds_since_transfer=600)), "SKIP ExpiringKeys"),
     "prolonged, the file outlasts them": (
-        leader(events(5, moved_ago=600), file_full_in=7200),
+        leader(events(5, seconds_since_transfer=600), file_full_in=7200),
         "SKIP ExpiringKeys",
     ),
     "prolonged, no quota": (
-        sizes(83, 55, None) | leader(events(5, moved_ago=600)),
+        sizes(83, 55, None) | leader(events(5, seconds_since_transfer=600)),
         "SKIP ExpiringKeys",
     ),
     "prolonged, no quota, NOSPACE": (
-        sizes(83, 55, None) | {"full": True} | leader(events(5, moved_ago=600)),
+        sizes(83, 55, None) | {"full": True} | leader(events(5, seconds_since_transfer=600)),
         "MOVE_LEADER ExpiringKeys !ExpiringKeys",
     ),
-    "prolonged, a person": (PERSON | leader(events(5, moved_ago=600)), "MOVE_LEADER"),
+    "prolonged, a person": (PERSON | leader(events(5, seconds_since_transfer=600)), "MOVE_LEADER"),
     "perhaps kept alive": (leader(LeaseSample((YOUNG,)), watched=15), "WAIT WatchingLeader"),
     "never renewed": (leader(LeaseSample((YOUNG,)), watched=math.inf), "SKIP ExpiringKeys"),
     "kept alive": (
-        leader(LeaseSample((replace(YOUNG, renewed_at=20),), moved_ago=5)),
+        leader(LeaseSample((replace(YOUNG, age_at_renewal=20),), seconds_since_transfer=5)),
         "MOVE_LEADER",
     ),
 }
@@ -169,7 +172,7 @@ def test_what_a_run_does_about_a_member(changes, expected):
 
 
 @pytest.mark.parametrize(
-    ("leases", "seconds"), [(events(55), 3600), (events(5, moved_ago=600), 3000)]
+    ("leases", "seconds"), [(events(55), 3600), (events(5, seconds_since_transfer=600), 3000)]
 )
 def test_a_skip_says_when_its_keys_have_expired(leases, seconds):
     result = decide(of_policy=True, **sizes(83, 55), **leader(leases))

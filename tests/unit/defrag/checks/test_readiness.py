@@ -21,7 +21,7 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
     async def observe(*_):
         assert now() < 60, "the leases are watched without end"
         await scene.sleep(0.01)
-        seen = replace(lease, renewed_at=20) if now() >= renewed_after else lease
+        seen = replace(lease, age_at_renewal=20) if now() >= renewed_after else lease
         return TransferInputs(leases=LeaseSample((seen,)), blocked=20, watched=now())
 
     scene = Scene()

@@ -16,7 +16,7 @@ from etcdmaint.health.control_plane.probes import Probes
 from tests.unit.compression import objects
 from tests.unit.defrag.pretended import BEGINNING, Process, World, timeless
 
-STACKED = Probes(found=(), api_server=True)
+STACKED = Probes(liveness_probes=(), api_server=True)
 K3S = ControllerDeadline(enforce=True)
 
 

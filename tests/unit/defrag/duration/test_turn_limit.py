@@ -47,25 +47,30 @@ def turn(size: int, seconds: float, **changes: object) -> Turn:
 )
 def test_a_probe_allows_silence_until_its_last_failure(probe: Probe, seconds: float) -> None:
     """(failureThreshold - 1) x periodSeconds + 1; a tcpSocket probe sets no limit."""
-    assert probe.budget == seconds
+    assert probe.tolerated_seconds == seconds
 
 
 @pytest.mark.parametrize(
     ("probes", "max_turn", "budget"),
     [
         (Probes(), None, Budget()),
-        (Probes(found=()), None, Budget(math.inf)),
+        (Probes(liveness_probes=()), None, Budget(math.inf)),
         (
-            Probes(found=(KUBEADM,)),
+            Probes(liveness_probes=(KUBEADM,)),
             None,
             Budget(71, "the liveness probe of Pod kube-system/etcd-a"),
         ),
         (
-            Probes(found=(KUBEADM, Probe(owner="Pod kube-system/kube-apiserver-a", failures=3))),
+            Probes(
+                liveness_probes=(
+                    KUBEADM,
+                    Probe(owner="Pod kube-system/kube-apiserver-a", failures=3),
+                )
+            ),
             None,
             Budget(21, "the liveness probe of Pod kube-system/kube-apiserver-a"),
         ),
-        (Probes(found=(KUBEADM,)), 600.0, Budget(600, "spec.maxTurn")),
+        (Probes(liveness_probes=(KUBEADM,)), 600.0, Budget(600, "spec.maxTurn")),
         (Probes(), 5.0, Budget(5, "spec.maxTurn")),
     ],
 )
@@ -216,7 +221,7 @@ class TestWhatIsKept:
         assert decode(json.dumps(document).encode()) == (SLOW,)
 
 
-RKE2 = Probes(found=(Probe(owner="Pod etcd", period=10, failures=8),), api_server=True)
+RKE2 = Probes(liveness_probes=(Probe(owner="Pod etcd", period=10, failures=8),), api_server=True)
 
 
 @pytest.mark.parametrize(

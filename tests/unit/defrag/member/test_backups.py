@@ -196,7 +196,9 @@ def test_a_short_turn_keeps_leadership_once_a_backup_is_ruled_out(
     monkeypatch, reads, nospace, transfers
 ):
     # As leases do that outlast the turn, and not a backup.
-    monkeypatch.setattr(LeaseSample, "outlast", lambda leases, _: leases.snapshots_seen)
+    monkeypatch.setattr(
+        LeaseSample, "all_outlast_block", lambda leases, _: leases.metrics_show_snapshots
+    )
     scene = Uncounted(reads, nospace=nospace)
     scene.world.resize(100 * MIB, 10 * MIB)
     state = scene.run(leader_transfer=LeaderTransfer.AUTO, rule=Rule(all=True))
@@ -246,4 +248,4 @@ def test_a_long_turn_is_judged_without_a_backup_once_that_is_ruled_out(monkeypat
     scene = Uncounted({}, takes=8.0)
     scene.world.resize(1700 * MIB, 1200 * MIB)
     scene.run(leader_transfer=LeaderTransfer.AUTO, rule=Rule(all=True))
-    assert judged[-1].snapshots_seen
+    assert judged[-1].metrics_show_snapshots

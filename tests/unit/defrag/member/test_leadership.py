@@ -103,7 +103,7 @@ def test_a_policy_does_not_wait_for_the_keys_that_its_first_attempt_has_prolonge
 ):
     async def sample(*_):
         return LeaseSample(
-            (Lease(ttl=3600, age=1, size=100),), moved_ago=1 if scene.targets else None
+            (Lease(ttl=3600, age=1, size=100),), seconds_since_transfer=1 if scene.targets else None
         )
 
     monkeypatch.setattr(LeaseSampler, "sample", sample)
@@ -119,7 +119,7 @@ def test_a_policy_does_not_wait_for_the_keys_that_its_first_attempt_has_prolonge
         (7.0, [], False),
         (0.5, [Lease(ttl=2, age=1, size=100)], False),
         (4.0, [Lease(ttl=15, age=1, size=100)], False),
-        (4.0, [Lease(ttl=15, age=1, size=100, of_kubernetes=True)], True),
+        (4.0, [Lease(ttl=15, age=1, size=100, is_kubernetes=True)], True),
         (4.0, [Lease(ttl=60, age=1, size=100)], True),
         (0.5, None, False),
     ],

@@ -27,9 +27,9 @@ from tests.unit.defrag.pretended import (
     timeless,
 )
 
-KUBEADM = Probes(found=(Probe(owner="Pod etcd", failures=8),))  # 71 s
-TIGHT = Probes(found=(Probe(owner="Pod etcd"),))  # 21 s
-FRAGILE = Probes(found=(Probe(owner="Pod etcd", period=1),))  # 3 s
+KUBEADM = Probes(liveness_probes=(Probe(owner="Pod etcd", failures=8),))  # 71 s
+TIGHT = Probes(liveness_probes=(Probe(owner="Pod etcd"),))  # 21 s
+FRAGILE = Probes(liveness_probes=(Probe(owner="Pod etcd", period=1),))  # 3 s
 ALL = ["Defragmented"] * 3
 HELD = ["MemberRestarted", "Defragmented", "Defragmented"]
 
@@ -64,7 +64,7 @@ async def cut_short(world, probes, after, away):
 
 
 @pytest.mark.parametrize("away", [5, 60, 120, 900])
-@pytest.mark.parametrize("probes", [KUBEADM, TIGHT, Probes(found=()), Probes()])
+@pytest.mark.parametrize("probes", [KUBEADM, TIGHT, Probes(liveness_probes=()), Probes()])
 def test_the_time_that_a_member_was_away_holds_back_no_member(probes, away):
     async def main():
         world = cluster()

@@ -14,7 +14,7 @@ from etcdmaint.health.control_plane.probes import Probe, Probes
 from tests.unit.compression import objects
 from tests.unit.defrag.pretended import Died, Fault, PretendedClient, Process, World, timeless
 
-STACKED = Probes(found=(), api_server=True)
+STACKED = Probes(liveness_probes=(), api_server=True)
 EXITED = "Controllers may have lost their leader election and exited"
 
 
@@ -56,7 +56,9 @@ def test_a_slow_turn_warns_where_its_forecast_would_have(scene, warned):
 
 
 def test_each_slow_turn_is_told_and_the_result_names_the_longest():
-    state, events = run(11, 12, 25, controllers=ControllerDeadline(), probes=Probes(found=()))
+    state, events = run(
+        11, 12, 25, controllers=ControllerDeadline(), probes=Probes(liveness_probes=())
+    )
     (note,) = state.note_texts
     assert note.startswith(f"{EXITED}: m3 did not answer for 25s")
     assert events.count("ControllersMayRestart") == 1 + 3  # The first turn leads to a forecast.
@@ -69,7 +71,7 @@ def test_each_slow_turn_is_told_and_the_result_names_the_longest():
         (8, {"max_turn": 5}, "allows 5s"),
         (
             50,
-            {"probes": Probes(found=(Probe(owner="etcd"),)), "max_turn": 99},
+            {"probes": Probes(liveness_probes=(Probe(owner="etcd"),)), "max_turn": 99},
             "probe of etcd allows",
         ),
     ],

@@ -40,8 +40,8 @@ def facts(check=PASSED, **changes):
 )
 def test_history_stays_if_much_of_it_should_be_gone(known, pages, stays):
     seen = survey()
-    members = {n: replace(each, **pages) for n, each in seen.latest.members.items()}
-    seen = replace(seen, latest=replace(seen.latest, members=members))
+    members = {n: replace(each, **pages) for n, each in seen.latest_scrape.members.items()}
+    seen = replace(seen, latest_scrape=replace(seen.latest_scrape, members=members))
     assert history_stays(known, seen) is stays
 
 

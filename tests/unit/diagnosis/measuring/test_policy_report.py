@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.measuring.policies import policy_report
 from etcdmaint.diagnosis.remedies import cures
-from etcdmaint.health.compacted import NOT_COMPACTING, UNCOMPACTED
+from etcdmaint.health.compacted import NOT_COMPACTING_MESSAGE, UNCOMPACTED_MESSAGE
 
 NOW = datetime(2026, 10, 1, tzinfo=UTC)
 
@@ -40,7 +40,7 @@ def test_a_message_that_no_operator_keeps_true_is_left_out(minutes, generation):
     assert "Check that the operator runs" in text
 
 
-@pytest.mark.parametrize("hint", [UNCOMPACTED, NOT_COMPACTING])
+@pytest.mark.parametrize("hint", [UNCOMPACTED_MESSAGE, NOT_COMPACTING_MESSAGE])
 def test_what_the_policy_says_of_compaction_is_left_to_the_diagnosis(hint):
     """The operator looks every five minutes, so its hint outlasts a manual compaction."""
     assert report(1, hint=hint) == report(1)

@@ -153,8 +153,10 @@ def of_disks(surveyed):
 
 def test_slow_disks_are_one_finding_with_the_worst_figure_and_the_contents_still_show(capsys):
     surveyed = survey(wal_fsync=took(*SLOW), backend_commit=took(*SLOW))
-    members = {**surveyed.latest.members, 1: replace(WELL, wal_fsync=took(*[40] * 20))}
-    found = of_disks(replace(surveyed, latest=replace(surveyed.latest, members=members)))
+    members = {**surveyed.latest_scrape.members, 1: replace(WELL, wal_fsync=took(*[40] * 20))}
+    found = of_disks(
+        replace(surveyed, latest_scrape=replace(surveyed.latest_scrape, members=members))
+    )
     (finding,) = found.findings
     assert finding.state is State.AT_RISK
     assert finding.summary.startswith("slow disk. m2: since its start")

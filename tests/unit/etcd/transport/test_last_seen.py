@@ -149,7 +149,7 @@ def test_an_address_that_another_etcd_has_taken_is_not_remembered_as_a_members()
         {"memberID": f"{n:016x}", "endpoint": f"http://{at}:2379"} for n, at in enumerate("ab", 1)
     ]
     found = unreachable(ClusterNotHealthy("MixedClusters", "another etcd is at a"))
-    found.outdated = (str(Endpoint("a")),)
+    found.outdated_endpoints = (str(Endpoint("a")),)
     status = wanted_status(
         connection(observedEndpoints=["a"], members=rows), found, START, force=False
     )

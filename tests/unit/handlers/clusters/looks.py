@@ -12,7 +12,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, Member, MemberStatus
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import Measurement, measurement_of
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.survey import Survey
 from tests.unit.members import figures
 
@@ -38,7 +38,7 @@ def status(number: int, **changes: Any) -> MemberStatus:
 
 def measured(
     cluster_id: int,
-    observation: Observation,
+    observation: ClusterStatus,
     *,
     quota_bytes: int | None,
     defragmenting: Collection[int] = (),
@@ -58,7 +58,7 @@ def measured(
             read_error=probe_error,
             quota_bytes=quota_bytes,
         ),
-        of_same_metrics=(),
+        reusable_checks=(),
     )
 
 
@@ -75,7 +75,7 @@ def look(
         n: status(n, **figures(n, db_size, db_size_in_use, QUOTA, alike=alike)._asdict() | all_)
         for n in (1, 2, 3)
     }
-    observation = Observation(members=MEMBERS, statuses={**statuses, **(changes or {})})
+    observation = ClusterStatus(members=MEMBERS, statuses={**statuses, **(changes or {})})
     return measured(9, observation, quota_bytes=None)
 
 

@@ -190,7 +190,7 @@ async def test_the_first_look_tells_the_check_and_the_policy(
     ("compacted", "api_server", "advised"), [(0, False, True), (0, True, False), (5, False, False)]
 )
 def test_few_revisions_are_worth_the_advice_if_they_may_fill_etcd(compacted, api_server, advised):
-    seen = CompactionEvidence(revision=compacted, kept=1, since=0.0, head=900)
+    seen = CompactionEvidence(revision=compacted, oldest_readable_revision=1, since=0.0, head=900)
     checks = [CheckName.SPACE.failed("full"), CheckName.COMPACTION.passed("900 revisions are kept")]
     assert needs_compactor(seen, checks, api_server=api_server) is advised
 
@@ -238,7 +238,13 @@ async def test_an_idle_etcd_with_a_long_history_is_no_fault(pages, result):
 
 @pytest.mark.parametrize(("days", "result"), [(7, "not checked"), (16, "failed")])
 def test_without_metrics_a_week_of_history_is_no_fault_and_more_is_not_urgent(days, result):
-    seen = CompactionEvidence(revision=2, kept=100, since=0.0, head=100, overdue=days * 86400.0)
+    seen = CompactionEvidence(
+        revision=2,
+        oldest_readable_revision=100,
+        since=0.0,
+        head=100,
+        overdue_seconds=days * 86400.0,
+    )
     found = judge_by_reads(seen, 1_000_000)
     assert (found.result.value, found.urgent) == (result, False)
 

@@ -385,7 +385,7 @@ class TestLivenessProbes:
         """Both Pods on its node, proven by the UID of Namespace kube-system."""
         found = await self.probes(plane)
         assert found.api_server
-        assert len(found.found or ()) == 2
+        assert len(found.liveness_probes or ()) == 2
 
     async def test_another_kubernetes_clusters_etcd_at_the_same_address_is_unknown(
         self, plane: Api

@@ -65,7 +65,9 @@ def test_a_time_limit_in_the_run_itself_takes_a_new_run():
     text = status_text(WITH_LIMIT, max_turn=1.0)
     assert "spec.maxTurn of this EtcdDefrag allows 1s" in text
     assert "give spec.maxTurn of a new EtcdDefrag another value" in text
-    text = status_text(WITH_LIMIT, probes=Probes(found=(Probe(owner="etcd"),)), max_turn=900.0)
+    text = status_text(
+        WITH_LIMIT, probes=Probes(liveness_probes=(Probe(owner="etcd"),)), max_turn=900.0
+    )
     assert "spec.maxTurn of this EtcdDefrag is longer than a liveness probe allows" in text
 
 
@@ -79,7 +81,7 @@ def test_the_rule_is_changed_where_the_run_came_from(run, source):
 def test_the_leader_transfer_is_changed_where_the_run_came_from(run, source, monkeypatch):
     async def more_events_than_fit_twice(*_, **__):
         flow = (
-            Lease(ttl=3600, age=60 * n + 30, size=100 * MIB, of_kubernetes=True) for n in range(60)
+            Lease(ttl=3600, age=60 * n + 30, size=100 * MIB, is_kubernetes=True) for n in range(60)
         )
         return LeaseSample(tuple(flow), 60)
 

@@ -18,7 +18,7 @@ from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.handlers.monitor.absences import AbsenceLog
 from etcdmaint.health.measurement import unreachable
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from tests.unit.handlers.clusters.looks import MEMBERS, NOW, look, measured, obj, status
 
 WELL = look()
@@ -98,7 +98,7 @@ def test_the_last_ten_absences_stay_and_so_does_one_that_goes_on():
 def test_a_member_is_not_lost_while_it_defragments_unless_it_stops():
     statuses = {1: status(1), 2: RPCTimeout("late"), 3: status(3)}
     by_metrics = measured(
-        9, Observation(members=MEMBERS, statuses=statuses), quota_bytes=None, defragmenting=[2]
+        9, ClusterStatus(members=MEMBERS, statuses=statuses), quota_bytes=None, defragmenting=[2]
     )
     assert Night().see(by_metrics, WELL) == []
     assert Night(in_turn=[2]).see(BLOCKED, WELL) == []

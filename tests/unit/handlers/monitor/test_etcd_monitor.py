@@ -79,7 +79,7 @@ async def test_after_a_restore_no_earlier_scrape_or_size_counts():
         asked, connection.raft_index = connection.metrics_asked, 4
         await world.clock.advance(30)
         assert connection.metrics_asked > asked
-        assert not it.etcd._surveyor._survey.earlier.members
+        assert not it.etcd._surveyor._survey.earlier_scrape.members
         assert len(it.obj["status"]["sizes"]) == 1
 
 
@@ -199,7 +199,7 @@ async def test_only_while_protection_is_off_the_status_says_what_it_would_lack()
         )
         assert "All is well. Quota protection would be limited" in ready["message"]
         await world.connect(2, quotaProtection={"rescue": True})
-        assert it.measurement.outlook == ""
+        assert it.measurement.protection_outlook == ""
 
 
 async def test_the_outlook_knows_a_quota_from_the_metrics_between_two_scrapes(monkeypatch):
@@ -211,4 +211,4 @@ async def test_the_outlook_knows_a_quota_from_the_metrics_between_two_scrapes(mo
         (it,) = world.connections
         for _ in range(12):
             await world.clock.advance(15)
-            assert "would absorb a client" in it.measurement.outlook
+            assert "would absorb a client" in it.measurement.protection_outlook

@@ -20,7 +20,7 @@ from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import Header, KeyValue, MemberStatus, RangeResult
 from etcdmaint.handlers.protection.floods import ConnectionFloods
-from etcdmaint.health.room.pages import Packer
+from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Unavailable
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.protection.early_compaction.growth import Growth
@@ -61,7 +61,7 @@ class Etcd:
     def __init__(self, strands):
         self.entries, self.keys, self.log = {}, [], [None, None]
         self.file = self.stranded = self.freed = 0
-        self.history, self._pages, self._strands = deque(), Packer(), strands
+        self.history, self._pages, self._strands = deque(), PagePacker(), strands
         self._old = 0
 
     @property

@@ -28,7 +28,7 @@ from tests.unit.health.surveys import DAY, FAST, NOW, SLOW, loaded, survey, time
 
 def diagnosis_of(surveyed):
     facts = of_summary(summarize(surveyed, {}, None, History(100, 50, 1, 50)))
-    differences = surveyed.data.differences + surveyed.hashes.differences
+    differences = surveyed.data.differences + surveyed.hash_comparison.differences
     facts = replace(facts, live=MIB, differences=differences, loads=loads_behind(surveyed))
     return conclude(facts, 1.0)
 
@@ -65,16 +65,16 @@ def restarted(watched=None, **changes):
     seen = survey(LONG_HISTORY, **changes)
     pages = {
         n: replace(each, process_start_unix_time=NOW - 600)
-        for n, each in seen.latest.members.items()
+        for n, each in seen.latest_scrape.members.items()
     }
-    return replace(seen, latest=Scrape(NOW, pages), compacted=watched)
+    return replace(seen, latest_scrape=Scrape(NOW, pages), compaction_evidence=watched)
 
 
-WATCHED = CompactionEvidence(revision=50, kept=50, since=NOW - 300, head=40_000)
+WATCHED = CompactionEvidence(revision=50, oldest_readable_revision=50, since=NOW - 300, head=40_000)
 TABLE = [
     ("SameData", "urgent", replace(survey(), data=DIFFER)),
     ("SameData", "not checked", replace(survey(), data=Comparison(unchecked="no rights"))),
-    ("SameHashes", "urgent", replace(survey(), hashes=DIFFER)),
+    ("SameHashes", "urgent", replace(survey(), hash_comparison=DIFFER)),
     ("Quorum", "urgent", replace(survey(), read_error=NoLeader("no leader"))),
     ("Alarms", "urgent", survey({"errors": ("memberID:77 alarm:NOSPACE",)})),
     ("Alarms", "urgent", survey({"errors": ("alarm:CORRUPT",)})),
@@ -107,7 +107,7 @@ TABLE = [
     ("LeaderChanges", "passed", survey(leader_changes=4, process_start_unix_time=NOW - 60)),
     ("LeaderChanges", "passed", survey(leader_changes=30, process_start_unix_time=NOW - 30 * DAY)),
     ("LeaderChanges", "urgent", survey(before={}, seconds=900, leader_changes=5)),
-    ("LeaderChanges", "not checked", replace(survey(), latest=Scrape())),
+    ("LeaderChanges", "not checked", replace(survey(), latest_scrape=Scrape())),
     ("Proposals", "urgent", survey(before={}, proposals_failed=30)),
     ("Proposals", "passed", survey(proposals_failed=30)),
     ("Proposals", "urgent", survey(**PENDING)),
@@ -161,7 +161,7 @@ TABLE = [
     ("Compaction", "passed", restarted(before={"compacted_revision": 20})),
     ("Compaction", "passed", restarted(compacted_revision=45_000)),
     ("Compaction", "not checked", restarted(watched=WATCHED)),
-    ("Compaction", "passed", restarted(watched=replace(WATCHED, advanced=True))),
+    ("Compaction", "passed", restarted(watched=replace(WATCHED, saw_compaction=True))),
     ("Compaction", "not checked", on_34()),
     ("Compaction", "passed", on_34(before={"compacted_revision": 20}, seconds=900)),
     ("Compaction", "urgent", replace(on_34(), compacted_revision=0)),
@@ -177,7 +177,7 @@ def test_a_check_ends_the_same_for_diagnose_and_the_operator(name, result, surve
     found = diagnosis_of(surveyed)
     assert ("nothing is wrong" in found.findings[0].summary) is (result == "passed")
     assert found.state != "WORKS" or not check.urgent
-    assert bool(measurement_of(surveyed, of_same_metrics=()).checks_passed.status) is (
+    assert bool(measurement_of(surveyed, reusable_checks=()).checks_passed.status) is (
         result == "passed"
     )
 
@@ -243,8 +243,10 @@ def test_a_backup_is_not_taken_for_a_client_that_lists(started):
     surveyed = loaded(
         **SLOWED, sent_bytes=30 * MIB, requests_by_method={"Range": 10, "Snapshot": started}
     )
-    streaming = replace(surveyed.earlier.members[2], snapshot_streams=1 - started)
-    (finding,) = diagnosis_of(replace(surveyed, earlier=Scrape(NOW - 5, {2: streaming}))).findings
+    streaming = replace(surveyed.earlier_scrape.members[2], snapshot_streams=1 - started)
+    (finding,) = diagnosis_of(
+        replace(surveyed, earlier_scrape=Scrape(NOW - 5, {2: streaming}))
+    ).findings
     assert "large reads" not in finding.cause
 
 
@@ -277,7 +279,7 @@ def test_the_all_clear_names_what_was_checked_and_what_was_not():
 
 
 def test_members_that_differ_are_not_healthy():
-    healthy = measurement_of(replace(survey(), data=DIFFER), of_same_metrics=()).healthy
+    healthy = measurement_of(replace(survey(), data=DIFFER), reusable_checks=()).healthy
     assert (healthy.status, healthy.reason) == (False, "MembersDiffer")
 
 

@@ -12,7 +12,7 @@ from etcdmaint.health.checks.load import LoadKind, loads_of, overview
 from etcdmaint.health.checks.performance import leader_changes
 from etcdmaint.health.checks.readings import readings
 from etcdmaint.health.checks.symptoms import slow_requests
-from etcdmaint.health.defragmenting import with_backup
+from etcdmaint.health.defragmenting import append_backup_hint
 from etcdmaint.health.leadership.lease_sample import LeaseSampler
 from tests.unit.health.observations import MIB, observation
 from tests.unit.health.surveys import NOW, loaded, survey
@@ -71,10 +71,12 @@ async def test_a_leader_that_may_send_a_backup_is_not_taken_to_be_blocked_briefl
     assert bool(why_leadership_stays(LeaderTransfer.AUTO, seen, 0.1, no_backup=False)) is not misses
     leader, clock = Mock(lease_ids=AsyncMock(return_value=[])), Mock(monotonic=lambda: 0.0)
     leases = await LeaseSampler(clock, 5).sample(leader, seen, "/registry")
-    assert leases.snapshots_seen is not misses
+    assert leases.metrics_show_snapshots is not misses
 
 
 @pytest.mark.parametrize("misses", [False, True])
 def test_a_blocked_member_that_may_hide_a_backup_says_to_end_one(misses):
-    said = with_backup("m2 is being defragmented", MemberMetrics(undercounts_grpc_calls=misses))
+    said = append_backup_hint(
+        "m2 is being defragmented", MemberMetrics(undercounts_grpc_calls=misses)
+    )
     assert ("If a backup of that member runs, end it" in said) is misses

@@ -15,10 +15,12 @@ from tests.unit.kube.targets.objects import URL, pod
 def test_the_probe_of_an_etcd_in_a_pod_of_its_own() -> None:
     """What is left out has Kubernetes' defaults."""
     found = pod_probes(pod("etcd", periodSeconds=5))
-    assert found == Probes(found=(Probe(owner="Pod kube-system/etcd-a", period=5, failures=3),))
+    assert found == Probes(
+        liveness_probes=(Probe(owner="Pod kube-system/etcd-a", period=5, failures=3),)
+    )
     without = pod("etcd")
     del without["spec"]["containers"][0]["livenessProbe"]
-    assert pod_probes(without) == Probes(found=())
+    assert pod_probes(without) == Probes(liveness_probes=())
 
 
 def test_the_api_server_on_the_same_node_counts_as_well() -> None:
@@ -30,13 +32,13 @@ def test_the_api_server_on_the_same_node_counts_as_well() -> None:
         pod("kube-apiserver", "a", failureThreshold=6),
     ]
     found = control_plane_probes(pods, [URL])
-    assert [probe.owner for probe in found.found or ()] == [
+    assert [probe.owner for probe in found.liveness_probes or ()] == [
         "Pod kube-system/etcd-a",
         "Pod kube-system/kube-apiserver-a",
     ]
     assert found.api_server
     assert found.shortest is not None
-    assert found.shortest.budget == 51
+    assert found.shortest.tolerated_seconds == 51
 
 
 def test_a_member_that_kubeadm_does_not_run_is_unknown() -> None:
@@ -59,7 +61,7 @@ class TestStaticManifests:
         found = read_probes([URL], tmp_path)
         assert found.api_server
         assert found.shortest is not None
-        assert found.shortest.budget == 71
+        assert found.shortest.tolerated_seconds == 71
 
     @pytest.mark.parametrize(
         "text", ["", "[]", "metadata: 1", "{metadata: {labels: {component: etcd}}, spec: 1}"]
@@ -81,7 +83,7 @@ def test_pods_without_kubeadms_annotation_are_found_by_their_address() -> None:
         pod(name, urls="") | {"status": {"podIP": "10.0.0.11"}}
         for name in ("etcd", "kube-apiserver")
     ]
-    assert len(control_plane_probes(pods, [URL]).found) == 2
+    assert len(control_plane_probes(pods, [URL]).liveness_probes) == 2
     assert control_plane_probes(pods[1:], [URL]).api_server
     assert control_plane_probes(pods, ["https://10.0.0.1:2379"]) == Probes()
 
@@ -93,5 +95,5 @@ def test_a_member_that_advertises_a_dns_name_is_found_by_its_flags() -> None:
         "etcd",
         "--advertise-client-urls=https://x.example:2379",
     ]
-    assert control_plane_probes([etcd], ["https://x.example:2379"]).found
+    assert control_plane_probes([etcd], ["https://x.example:2379"]).liveness_probes
     assert control_plane_probes([etcd], ["https://10.0.0.11:2383"]) == Probes()

@@ -74,9 +74,9 @@ def test_the_first_seconds_after_a_restart_do_not_stand_for_an_hour():
 
 @pytest.mark.parametrize(("days", "of_kubernetes"), [(7, False), (7, True), (30, True)])
 def test_events_with_a_long_ttl_are_waited_for(days, of_kubernetes):
-    lease = Lease(ttl=days * 86400 + 60, age=86400, size=1, of_kubernetes=of_kubernetes)
-    leases = LeaseSample((lease,), moved_ago=86400)
-    assert leases.are_prolonged
+    lease = Lease(ttl=days * 86400 + 60, age=86400, size=1, is_kubernetes=of_kubernetes)
+    leases = LeaseSample((lease,), seconds_since_transfer=86400)
+    assert leases.has_prolonged_keys
     assert leases.seconds_until_prolonged_expire >= lease.ttl
 
 
@@ -87,21 +87,23 @@ def test_a_flow_that_nospace_has_stopped_counts_as_going_on():
 
 
 def test_a_renewal_speaks_for_the_other_leases_of_its_ttl_unless_one_is_overdue():
-    renewed = Lease(ttl=3600, age=1199, size=100, renewed_at=1200)
+    renewed = Lease(ttl=3600, age=1199, size=100, age_at_renewal=1200)
     assert LeaseSample((renewed, *flow(0, 20))).growth == 0
     assert LeaseSample((renewed, *flow(0, 60))).growth == pytest.approx(6000)
 
 
 def test_only_keys_from_before_a_transfer_are_prolonged():
-    assert LeaseSample(tuple(flow(0, 10)), moved_ago=571).are_prolonged
-    assert not LeaseSample(tuple(flow(0, 9)), moved_ago=571).are_prolonged
-    assert not LeaseSample((Lease(ttl=10**9, age=571, size=1),), moved_ago=571).are_prolonged
+    assert LeaseSample(tuple(flow(0, 10)), seconds_since_transfer=571).has_prolonged_keys
+    assert not LeaseSample(tuple(flow(0, 9)), seconds_since_transfer=571).has_prolonged_keys
+    assert not LeaseSample(
+        (Lease(ttl=10**9, age=571, size=1),), seconds_since_transfer=571
+    ).has_prolonged_keys
 
 
 def test_a_leader_whose_snapshots_cannot_be_seen_may_block_for_long():
     sample = (Lease(ttl=120, age=1),)
-    assert LeaseSample(sample).outlast(1)
-    assert not LeaseSample(sample, snapshots_seen=False).outlast(1)
+    assert LeaseSample(sample).all_outlast_block(1)
+    assert not LeaseSample(sample, metrics_show_snapshots=False).all_outlast_block(1)
 
 
 @pytest.mark.parametrize(("ttl", "named"), [(3600, True), (150, False)])

@@ -23,7 +23,7 @@ def surveyed(target, file, quota=2048, logged=0):
     told = status(1, db_size=file * MIB, db_size_in_use=file * MIB, db_size_quota=quota * MIB)
     seen = observation(members=(member(1),), statuses={1: told})
     latest = Scrape(0, {1: MemberMetrics(wal_bytes=logged * MIB)})
-    return Survey(cluster_id=1, observation=seen, latest=latest).with_disks(target)
+    return Survey(cluster_id=1, observation=seen, latest_scrape=latest).with_disks(target)
 
 
 @pytest.mark.parametrize(
@@ -41,16 +41,20 @@ def surveyed(target, file, quota=2048, logged=0):
     ],
 )
 def test_space_fails_for_a_nearly_full_volume_and_the_cluster_stays_healthy(survey, fails):
-    check, found = availability.space(survey), measurement_of(survey, of_same_metrics=())
+    check, found = availability.space(survey), measurement_of(survey, reusable_checks=())
     assert check.has_failed is check.urgent is ("free on its volume" in check.message) is fails
     assert ("volume" in found.checks_passed.message) is fails
     assert found.healthy.status is True
 
 
 def test_the_log_grows_with_the_file_only_on_the_same_volume():
-    assert disk_of(volume(free=1000), status(1, alike=True)).largest_file == 1300 * MIB
-    assert disk_of(volume(free=1000, wal=367), status(1, alike=True)).largest_file == 1300 * MIB
-    assert disk_of(volume(1500), status(1, alike=True)).largest_file == 1500 * MIB - 6 * SEGMENT
+    assert disk_of(volume(free=1000), status(1, alike=True)).db_size_when_full == 1300 * MIB
+    assert (
+        disk_of(volume(free=1000, wal=367), status(1, alike=True)).db_size_when_full == 1300 * MIB
+    )
+    assert (
+        disk_of(volume(1500), status(1, alike=True)).db_size_when_full == 1500 * MIB - 6 * SEGMENT
+    )
 
 
 @pytest.mark.parametrize(
@@ -65,7 +69,7 @@ def test_the_forecast_names_the_limit_that_comes_first(size, quota, told):
     obj = {"metadata": {"generation": 1}, "spec": {}}
     for hour in range(7):
         found = measurement_of(
-            surveyed(volume(size), 200 + 50 * hour, quota, 900), of_same_metrics=()
+            surveyed(volume(size), 200 + 50 * hour, quota, 900), reusable_checks=()
         )
         now = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(hours=hour)
         obj["status"] = wanted_status(obj, found, now, force=False)
@@ -101,7 +105,10 @@ def test_only_a_log_that_piles_up_is_expected_to_grow(held, grows):
 )
 def test_segments_since_the_last_raft_snapshot_are_no_room(held, wal, lacks):
     metrics = MemberMetrics(raft_log=RaftLog(90_000 * MIB, held * MIB))
-    assert disk_of(volume(free=40, wal=wal), status(1, alike=True), metrics).lacks_segment is lacks
+    assert (
+        disk_of(volume(free=40, wal=wal), status(1, alike=True), metrics).lacks_room_for_wal_segment
+        is lacks
+    )
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import RaftLog, RaftLogCounters
 from etcdmaint.etcd.target import ControllerDeadline, Target
-from etcdmaint.health.room.next_fill import NextFill, Writer, overloads
+from etcdmaint.health.room.next_fill import FillingWrites, NextFill, overloads
 from tests.unit.health.observations import member, observation, status
 
 KB, MIB, GIB = 1000, 1 << 20, 1 << 30
@@ -37,7 +37,7 @@ def lacks(
     seen = replace(seen, statuses={**seen.statuses, **(change or {})})
     target = Target(seeds=(), **{"volume_size": AMPLE, "memory_size": AMPLE, **target})
     return [
-        f"{'memory' if each.of_memory else 'disk'} {each.member[-1]}{'?' * each.lacks_size}"
+        f"{'memory' if each.is_about_memory else 'disk'} {each.member[-1]}{'?' * each.size_is_unknown}"
         for each in overloads(target, seen, quota, fill, writer)
     ]
 
@@ -48,12 +48,14 @@ UNKNOWN = {"volume_size": None, "memory_size": None}
 @pytest.mark.parametrize(
     ("version", "writer", "found"),
     [
-        (NEW, Writer(100 * KB), []),
-        (NEW, Writer(110 * KB), ["disk 1?", "memory 1?"]),
-        (OLD, Writer(10 * KB), []),
-        (OLD, Writer(11 * KB), ["disk 1?", "memory 1?"]),
-        pytest.param(NEW, Writer(KB, rate=33 * MIB), [], id="the log until it is purged fits"),
-        pytest.param(NEW, Writer(KB, rate=35 * MIB), ["disk 1?"], id="it does not"),
+        (NEW, FillingWrites(100 * KB), []),
+        (NEW, FillingWrites(110 * KB), ["disk 1?", "memory 1?"]),
+        (OLD, FillingWrites(10 * KB), []),
+        (OLD, FillingWrites(11 * KB), ["disk 1?", "memory 1?"]),
+        pytest.param(
+            NEW, FillingWrites(KB, rate=33 * MIB), [], id="the log until it is purged fits"
+        ),
+        pytest.param(NEW, FillingWrites(KB, rate=35 * MIB), ["disk 1?"], id="it does not"),
     ],
 )
 def test_a_log_that_nospace_lets_in_too_needs_no_size(version, writer, found):
@@ -63,14 +65,14 @@ def test_a_log_that_nospace_lets_in_too_needs_no_size(version, writer, found):
 @pytest.mark.parametrize(("entry", "found"), [(26 * KB, []), (27 * KB, ["disk 1?", "memory 1?"])])
 def test_neither_does_the_log_that_etcd_keeps_anyway(entry, found):
     fill = NextFill.after_rescue(16 * MIB, MIB)
-    assert lacks(Writer(entry), fill=fill, quota=16 * MIB, **UNKNOWN) == found
+    assert lacks(FillingWrites(entry), fill=fill, quota=16 * MIB, **UNKNOWN) == found
 
 
 @pytest.mark.parametrize(("volume", "found"), [(190, ["disk 1"]), (400, [])])
 def test_a_small_volume_must_have_room_for_that_log(volume, found):
     young = MemberMetrics(raft_log=RaftLog(60 * MIB, 60 * MIB, 60 * MIB))
     fill = NextFill.after_rescue(16 * MIB, MIB)
-    assert lacks(Writer(KB), [NEW], young, fill, 16 * MIB, volume_size=volume * MIB) == found
+    assert lacks(FillingWrites(KB), [NEW], young, fill, 16 * MIB, volume_size=volume * MIB) == found
 
 
 @pytest.mark.parametrize(("logged", "found"), [(28, []), (56, ["disk 1"])])
@@ -78,13 +80,13 @@ def test_a_fill_that_stays_within_the_open_segment_takes_no_room(logged, found):
     young = page(GIB, logged * MIB)
     young = replace(young, raft_log=replace(young.raft_log, bytes_since_start=logged * MIB))
     fill = NextFill.after_rescue(28 * MIB, MIB)
-    assert lacks(Writer(MIB), [NEW], young, fill, 28 * MIB, volume_size=180 * MIB) == found
+    assert lacks(FillingWrites(MIB), [NEW], young, fill, 28 * MIB, volume_size=180 * MIB) == found
 
 
 @pytest.mark.parametrize(("volume", "found"), [(6.1, []), (6.0, ["disk 1"])])
 def test_a_volume_that_holds_the_longest_log_needs_no_metrics(volume, found):
     """The file, 2.33 GiB of log, the open segments, the copy and the reserve take 6.05 GiB."""
-    assert lacks(Writer(250 * KB), volume_size=int(volume * GIB)) == found
+    assert lacks(FillingWrites(250 * KB), volume_size=int(volume * GIB)) == found
 
 
 @pytest.mark.parametrize(
@@ -100,7 +102,7 @@ def test_a_volume_that_holds_the_longest_log_needs_no_metrics(volume, found):
 )
 def test_memory_that_holds_the_kept_entries_needs_no_metrics(version, count, memory, found):
     sizes = {"memory_size": int(memory * GIB), "snapshot_count": count}
-    assert lacks(Writer(250 * KB), [version], **sizes) == found
+    assert lacks(FillingWrites(250 * KB), [version], **sizes) == found
 
 
 @pytest.mark.parametrize(
@@ -113,19 +115,19 @@ def test_memory_that_holds_the_kept_entries_needs_no_metrics(version, count, mem
     ],
 )
 def test_a_volume_that_holds_one_more_fill(metrics, logged, found):
-    writer = Writer(MIB, logged_for_a_byte=logged)
+    writer = FillingWrites(MIB, logged_per_stored_byte=logged)
     assert lacks(writer, metrics=metrics, volume_size=8 * GIB) == found
 
 
 def test_the_heap_bounds_less_of_a_log_with_a_larger_count():
     sizes = {"volume_size": 8 * GIB, "snapshot_count": 20_000}
-    assert lacks(Writer(MIB), metrics=page(GIB, log=3 * GIB), **sizes) == ["disk 1"]
+    assert lacks(FillingWrites(MIB), metrics=page(GIB, log=3 * GIB), **sizes) == ["disk 1"]
 
 
 @pytest.mark.parametrize(("wal", "found"), [(3, []), (4, ["disk 1"]), (0, [])])
 def test_a_measured_log_needs_no_metrics(wal, found):
     disk = MeasuredDisk((6 - wal) * GIB if wal else 0, wal * GIB)
-    assert lacks(Writer(MIB), volume_size=None, measure_disk=lambda _: disk) == found
+    assert lacks(FillingWrites(MIB), volume_size=None, measure_disk=lambda _: disk) == found
 
 
 def measuring(log):
@@ -160,7 +162,7 @@ def test_without_metrics_a_measured_log_bounds_the_heap(
         "snapshot_count": count,
         "fields_set_by_flags": fields_set_by_flags,
     }
-    assert lacks(Writer(MIB), [version], measure_host=measuring(log), **sizes) == found
+    assert lacks(FillingWrites(MIB), [version], measure_host=measuring(log), **sizes) == found
 
 
 @pytest.mark.parametrize(
@@ -182,7 +184,7 @@ def test_an_old_member_without_metrics_is_judged_by_the_log_after_its_snapshot(
         "measure_disk": lambda _: MeasuredDisk(AMPLE, 10 * 64_000_000),
     }
     fill = NextFill.after_rescue(quota, live)
-    assert lacks(Writer(15_700, 10 * MIB), [OLD], None, fill, quota, **target) == found
+    assert lacks(FillingWrites(15_700, 10 * MIB), [OLD], None, fill, quota, **target) == found
 
 
 @pytest.mark.parametrize(
@@ -190,7 +192,7 @@ def test_an_old_member_without_metrics_is_judged_by_the_log_after_its_snapshot(
     [(NEW, 1.5, []), (NEW, 1.6, ["memory 1"]), (OLD, 3.8, []), (OLD, 4, ["memory 1"])],
 )
 def test_a_share_of_the_memory_that_holds_one_more_fill(version, heap, found):
-    assert lacks(Writer(MIB), [version], page(int(heap * GIB)), memory_size=8 * GIB) == found
+    assert lacks(FillingWrites(MIB), [version], page(int(heap * GIB)), memory_size=8 * GIB) == found
 
 
 def test_each_member_is_judged_by_its_own_release_and_count():
@@ -198,11 +200,11 @@ def test_each_member_is_judged_by_its_own_release_and_count():
     hosts = {n: Host(memory=memory) for n in (1, 2)} | {
         3: Host(memory=memory, snapshot_count=10_000)
     }
-    assert lacks(Writer(100 * KB), [NEW, OLD, OLD], hosts=hosts) == ["memory 2"]
+    assert lacks(FillingWrites(100 * KB), [NEW, OLD, OLD], hosts=hosts) == ["memory 2"]
 
 
 def test_a_known_size_comes_before_an_unknown_one():
-    assert lacks(Writer(MIB), volume_size=None, memory_size=GIB) == ["memory 1", "disk 1?"]
+    assert lacks(FillingWrites(MIB), volume_size=None, memory_size=GIB) == ["memory 1", "disk 1?"]
 
 
 @pytest.mark.parametrize(
@@ -220,7 +222,7 @@ def test_an_api_server_on_the_host_needs_memory_for_its_cache(rate, recent, shar
         memory=HostCapacity(7 * GIB, SizeSource.MEASURED),
         memory_with_api_server=shared and shared * GIB,
     )
-    writer = Writer(100 * KB, rate * MIB, recent * MIB)
+    writer = FillingWrites(100 * KB, rate * MIB, recent * MIB)
     assert lacks(writer, metrics=page(GIB), memory_size=None, hosts={1: host}) == found
 
 
@@ -228,12 +230,12 @@ def test_an_api_server_on_the_host_needs_memory_for_its_cache(rate, recent, shar
     ("controllers", "found"), [(ControllerDeadline(), ["memory 1?"]), (None, [])]
 )
 def test_a_fast_writer_needs_the_size_of_a_control_plane_hosts_memory(controllers, found):
-    assert lacks(Writer(KB, 17 * MIB), memory_size=None, controllers=controllers) == found
+    assert lacks(FillingWrites(KB, 17 * MIB), memory_size=None, controllers=controllers) == found
 
 
 @pytest.mark.parametrize(("heap", "found"), [(900 * MIB, []), (2 * GIB, ["disk 1?", "memory 1?"])])
 def test_without_any_history_a_small_heap_shows_that_the_entries_were_small(heap, found):
-    assert lacks(Writer(), metrics=page(heap), **UNKNOWN) == found
+    assert lacks(FillingWrites(), metrics=page(heap), **UNKNOWN) == found
 
 
 @pytest.mark.parametrize(
@@ -250,8 +252,8 @@ def test_no_hold_comes_where_the_volume_is_full_before_the_quota(anyway, snapsho
     metrics = MemberMetrics(
         raft_log=log, raft_log_counters=RaftLogCounters(log.bytes_since_start, snapshots)
     )
-    fill = NextFill(GIB, GIB, anyway=anyway)
-    assert lacks(Writer(MIB), metrics=metrics, fill=fill, volume_size=3 * GIB) == found
+    fill = NextFill(GIB, GIB, writes_without_action=anyway)
+    assert lacks(FillingWrites(MIB), metrics=metrics, fill=fill, volume_size=3 * GIB) == found
 
 
 @pytest.mark.parametrize(("shared", "found"), [(8, []), (7, ["memory 1"])])
@@ -259,7 +261,7 @@ def test_a_long_log_must_fit_beside_a_cache_that_nospace_lets_in_too(shared, fou
     host = Host(
         memory=HostCapacity(shared * GIB, SizeSource.MEASURED), memory_with_api_server=shared * GIB
     )
-    writer = Writer(MIB, 6 * MIB, 900 * MIB)
+    writer = FillingWrites(MIB, 6 * MIB, 900 * MIB)
     assert lacks(writer, [OLD], page(3 * GIB), memory_size=None, hosts={1: host}) == found
 
 
@@ -274,7 +276,7 @@ def test_a_member_that_does_not_answer_is_judged_by_its_host(memory, volume, fou
         return Host(memory=memory, volume=volume)
 
     scene = {"hosts": {1: host(64, 64), 2: host(memory, volume)}, "change": {2: RPCTimeout("busy")}}
-    assert lacks(Writer(MIB), [NEW, NEW], page(GIB, log=GIB), **scene) == found
+    assert lacks(FillingWrites(MIB), [NEW, NEW], page(GIB, log=GIB), **scene) == found
 
 
 @pytest.mark.parametrize(("index", "found"), [(2500, []), (5_000_000, ["disk 1"])])
@@ -286,4 +288,4 @@ def test_after_a_restart_the_log_may_be_twice_the_entries_in_the_heap(index, fou
         raft_log_counters=reading,
     )
     change = {1: status(1, version=NEW, db_size=QUOTA, raft_index=index)}
-    assert lacks(Writer(MIB), metrics=metrics, change=change, volume_size=8 * GIB) == found
+    assert lacks(FillingWrites(MIB), metrics=metrics, change=change, volume_size=8 * GIB) == found

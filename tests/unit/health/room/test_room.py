@@ -15,17 +15,17 @@ from etcdmaint.storage.savings import Fill, forecast_file
 from tests.unit.health.observations import status
 
 MB, MIB, GIB = 10**6, 1 << 20, 1 << 30
-SMALL = ValueSizes.of([(2048, 500_000)])
-LARGE = ValueSizes.of([(200, 800), (100_000, 800)])
+SMALL = ValueSizes.from_size_counts([(2048, 500_000)])
+LARGE = ValueSizes.from_size_counts([(200, 800), (100_000, 800)])
 stores = st.lists(st.tuples(st.integers(60, MIB), st.integers(1, 10**6)), max_size=4).map(
-    ValueSizes.of
+    ValueSizes.from_size_counts
 )
 quick = settings(derandomize=True, max_examples=60)
 
 
 def test_small_values_need_room_for_three_commits_unless_a_snapshot_is_read():
     assert room.copied_by_compaction(SMALL, 10**6) == 3000 * 2048
-    assert room.copied_by_compaction(SMALL, 10**6, snapshot=True) == SMALL.bytes
+    assert room.copied_by_compaction(SMALL, 10**6, snapshot=True) == SMALL.total_bytes
 
 
 def test_a_small_write_has_no_room_beside_large_values():
@@ -38,8 +38,10 @@ def test_a_small_write_has_no_room_beside_large_values():
 @quick
 @given(stores, st.integers(0, GIB), st.integers(0, 10**6), st.booleans())
 def test_a_step_is_the_largest_whose_copies_fit(values, free, wanted, snapshot):
-    step = room.deletable(values, free, wanted, snapshot=snapshot)
-    assert room.copied_by_compaction(values, step, snapshot=snapshot) <= min(free, values.bytes + 1)
+    step = room.deletable_revisions(values, free, wanted, snapshot=snapshot)
+    assert room.copied_by_compaction(values, step, snapshot=snapshot) <= min(
+        free, values.total_bytes + 1
+    )
     assert step == wanted or room.copied_by_compaction(values, step + 1, snapshot=snapshot) > free
 
 

@@ -7,7 +7,12 @@ from datetime import timedelta
 
 import pytest
 
-from etcdmaint.health.room.size_trend import KEPT, forecast_file, forecast_in_use, with_sample
+from etcdmaint.health.room.size_trend import (
+    KEPT_SAMPLES,
+    forecast_file,
+    forecast_in_use,
+    with_sample,
+)
 from tests.unit.diagnosis.growth import MIB, QUOTA, grown, hours_left, recorded, sample
 
 
@@ -112,7 +117,7 @@ def _grown_by(mib_an_hour: float) -> tuple[object, int, object]:
 
 def test_two_days_are_kept_one_sample_an_hour() -> None:
     samples, now = grown(lambda _: 500, 100)
-    assert len(samples) == KEPT
+    assert len(samples) == KEPT_SAMPLES
     later = with_sample(samples, sample(now + timedelta(days=3), 5 * MIB, 6 * MIB, 10**6))
     assert len(later) == 1
 

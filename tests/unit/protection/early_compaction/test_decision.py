@@ -15,15 +15,15 @@ from tests.unit.protection.early_compaction.planning import DEFAULT, QUOTA, stat
 
 SLOW, FAST = 1e-5, 0.0006
 """Shares of the quota a second. From 85 %, etcd is full in four hours, or in four minutes."""
-HUGE = {"values": ValueSizes.of([(QUOTA // 10, 8)])}
+HUGE = {"values": ValueSizes.from_size_counts([(QUOTA // 10, 8)])}
 KEY = {"key_version": 1, "key_revision": 1002}
-BULK = {"values": ValueSizes.of([(10**6, 500)]), "bulk_after": 1}
+BULK = {"values": ValueSizes.from_size_counts([(10**6, 500)]), "bulk_after": 1}
 # One compaction copies little of these, and all of them beside a snapshot.
-BETWEEN = {"values": ValueSizes.of([(1000, 400_000)]), "per_revision": 10_000}
+BETWEEN = {"values": ValueSizes.from_size_counts([(1000, 400_000)]), "per_revision": 10_000}
 HIDDEN = {"is_snapshot_ruled_out": False}
-LARGE = {"values": ValueSizes.of([(10**6, 500)])}
+LARGE = {"values": ValueSizes.from_size_counts([(10**6, 500)])}
 # Just before the last moment, one revision fits.
-NARROW = {"values": ValueSizes.of([(10**5, 5000)])}
+NARROW = {"values": ValueSizes.from_size_counts([(10**5, 5000)])}
 UNKNOWN_DISK, TIGHT_DISK = {"beyond_quota": 0}, {"beyond_quota": QUOTA // 10}
 LAST = 0.999
 """At the fast pace, etcd is full from this share before a compaction has ended."""
@@ -52,7 +52,12 @@ CASES = {
     "a flood has no last moment": (0.9975, FAST, NARROW | {"gains_little": True}, PART),
     "the step frees enough to wait for it": (0.997, FAST, NARROW, PART),
     "the writes stop at the quota": (LAST, FAST, NARROW | {"beyond_quota": 10**6}, PART),
-    "few steps are left": (0.995, FAST, {"values": ValueSizes.of([(1000, 400_000)])}, GOAL),
+    "few steps are left": (
+        0.995,
+        FAST,
+        {"values": ValueSizes.from_size_counts([(1000, 400_000)])},
+        GOAL,
+    ),
     "the last moment": (LAST, FAST, LARGE, GOAL),
     "the last moment, on a tight disk": (LAST, FAST, LARGE | TIGHT_DISK, PART),
     "the last moment, on an unknown disk": (LAST, FAST, LARGE | UNKNOWN_DISK, SkipReason.NO_ROOM),
@@ -124,7 +129,7 @@ def test_the_copies_of_an_overdue_round_fit_the_disks(beyond_quota, is_whole):
     growth = Growth()
     for at in range(0, 1001, 10):
         growth.add(at, status(1000 + at, (0.95 - (1000 - at) * FAST) * QUOTA), QUOTA)
-    values = ValueSizes.of([(1 << 20, QUOTA // 2 >> 20)])
+    values = ValueSizes.from_size_counts([(1 << 20, QUOTA // 2 >> 20)])
     seen = CompactionInputs(**LATE, values=values, beyond_quota=beyond_quota)
     assert 1350 < (revision := overdue_round(growth, seen)) <= 1649
     assert (revision == 1649) is is_whole

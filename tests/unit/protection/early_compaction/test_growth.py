@@ -199,7 +199,7 @@ def test_a_step_is_smaller_where_its_copies_do_not_fit_unless_etcd_fills_first(
     growth = Growth()
     for at in (-10, 0):
         growth.add(at, status(1000 + 20 * at, (share + at / fills_in) * QUOTA), QUOTA)
-    values = ValueSizes.of([(size, 0.6 * QUOTA / size)])
+    values = ValueSizes.from_size_counts([(size, 0.6 * QUOTA / size)])
     assert size_of_step(growth, 10_000, values) == pytest.approx(step, rel=0.02)
     careful = size_of_step(growth, 10_000, values, gains_little=True)
     assert copied_by_compaction(values, careful, snapshot=True) <= (1 - share) * QUOTA / 2
@@ -208,7 +208,7 @@ def test_a_step_is_smaller_where_its_copies_do_not_fit_unless_etcd_fills_first(
 def test_no_step_is_small_enough_if_one_revision_may_have_deleted_too_much():
     growth = Growth()
     growth.add(0, status(100, 0.85 * QUOTA), QUOTA)
-    values = ValueSizes.of([(100_000, 0.4 * QUOTA / 100_000)])
+    values = ValueSizes.from_size_counts([(100_000, 0.4 * QUOTA / 100_000)])
     assert [size_of_step(growth, 50, values, bulk=each) for each in (0, 4000)] == [50, 0]
 
 

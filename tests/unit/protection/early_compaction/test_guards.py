@@ -88,7 +88,7 @@ def test_metrics_that_could_miss_a_snapshot_make_a_smaller_step_and_no_wait(monk
     def first_step(shown, tells=True):
         scene = Protected(monkeypatch)
         scene.shown, scene.world.tells = shown, tells
-        scene.values = ValueSizes.of([(MIB // 10, 14_000)])
+        scene.values = ValueSizes.from_size_counts([(MIB // 10, 14_000)])
         grow(scene)
         return scene.compactions[0]
 
@@ -106,7 +106,7 @@ def first_step(monkeypatch, values, **target):
 
 
 def test_a_step_must_fit_the_disks_during_a_backup_and_the_quota_if_none_is_known(monkeypatch):
-    values = ValueSizes.of([(MIB // 16, 20_000)])
+    values = ValueSizes.from_size_counts([(MIB // 16, 20_000)])
     monkeypatch.setattr(RaftLogGuard, "check", AsyncMock(return_value=None))
     monkeypatch.setattr(prevention, "keys_per_revision", lambda *_: 100)
 
@@ -121,7 +121,7 @@ def test_a_step_must_fit_the_disks_during_a_backup_and_the_quota_if_none_is_know
 
 
 def test_values_that_no_sample_has_shown_count_as_the_largest(monkeypatch):
-    largest = first_step(monkeypatch, ValueSizes.of([(3 * MIB // 2, 1000)]))
+    largest = first_step(monkeypatch, ValueSizes.from_size_counts([(3 * MIB // 2, 1000)]))
     assert first_step(monkeypatch, ValueSizes()) == largest
     monkeypatch.setattr(Contents, "is_sampled", True)
     assert first_step(monkeypatch, ValueSizes()) > largest
@@ -137,7 +137,7 @@ def test_pages_that_were_just_freed_do_not_rule_out_a_backup_that_is_seen(monkey
     monkeypatch.setattr(prevention.Prevention, "_has_just_freed_pages", lambda _: True)
     monkeypatch.setattr(prevention.Prevention, "_snapshot_wait", AsyncMock(return_value=0))
     monkeypatch.setattr(prevention, "keys_per_revision", lambda *_: 100)
-    values, steps = ValueSizes.of([(MIB // 16, 20_000)]), []
+    values, steps = ValueSizes.from_size_counts([(MIB // 16, 20_000)]), []
     for answer in BackupState.YES, BackupState.UNKNOWN:
         monkeypatch.setattr(Backends, "backup_among", lambda *_, answer=answer: answer)
         steps.append(first_step(monkeypatch, values))
@@ -146,7 +146,7 @@ def test_pages_that_were_just_freed_do_not_rule_out_a_backup_that_is_seen(monkey
 
 def test_a_step_ends_before_a_deletion_whose_copies_do_not_fit(scene):
     scene.compacted, scene.bulk_at = 2, 20
-    scene.values = ValueSizes.of([(MIB, 1400)])
+    scene.values = ValueSizes.from_size_counts([(MIB, 1400)])
     grow(scene, pause=300)
     assert 2 < scene.compacted < scene.bulk_at
 
@@ -155,7 +155,7 @@ def test_a_step_ends_before_a_deletion_whose_copies_do_not_fit(scene):
 def test_a_regular_compaction_is_left_out_if_its_copies_do_not_fit(scene, size, fits):
     async def main():
         scene.use(0.9)
-        scene.values = ValueSizes.of([(size, 1800 * MIB // size)])
+        scene.values = ValueSizes.from_size_counts([(size, 1800 * MIB // size)])
         await scene.step(Protection())
         return await scene.protector.has_room_to_compact(await scene.connect(), scene.target)
 

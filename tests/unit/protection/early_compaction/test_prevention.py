@@ -11,7 +11,7 @@ from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.backups import BackupState
-from etcdmaint.health.observation import Observation
+from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.protection.early_compaction.backend import Backends
 from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.early_compaction.prevention import Prevention
@@ -144,7 +144,7 @@ def test_the_disk_of_a_member_that_does_not_answer_limits_the_copies():
         }
         sampler = Mock(
             sizes={1: MemberSizes(QUOTA // 2, QUOTA // 2, QUOTA)},
-            observation=Observation(members=members, statuses={1: status(7, QUOTA // 2)}),
+            observation=ClusterStatus(members=members, statuses={1: status(7, QUOTA // 2)}),
             believed=lambda target: target,
         )
         prevention = prevention_of(dependencies(), sampler)

@@ -23,7 +23,10 @@ from tests.unit.protection.full_member import FullMember, judge_of
 from tests.unit.protection.parts import GIB, TARGET, cluster_of, using
 from tests.unit.protection.protected import Protected
 
-LARGE, SMALL = ValueSizes.of([(MIB, 2000)]), ValueSizes.of([(2048, 1_000_000)])
+LARGE, SMALL = (
+    ValueSizes.from_size_counts([(MIB, 2000)]),
+    ValueSizes.from_size_counts([(2048, 1_000_000)]),
+)
 
 
 def full(size, **metrics):
@@ -56,7 +59,7 @@ async def test_values_are_counted_unless_all_bytes_in_use_fit(
 async def test_the_copies_of_the_compaction_and_the_defragmentation_are_not_added(monkeypatch):
     target = replace(TARGET, volume_size=11 * GIB)
     judge, cluster = await judge_of(monkeypatch, 8, target)
-    live, counts = AsyncMock(return_value=LARGE.bytes), [AsyncMock(return_value=LARGE)]
+    live, counts = AsyncMock(return_value=LARGE.total_bytes), [AsyncMock(return_value=LARGE)]
     assert await judge.now(cluster, None, target, live, share=HEADROOM_LIMIT, counts=counts) is None
 
 
@@ -68,7 +71,7 @@ def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_sa
 
     async def main():
         assert (await scene.step(Protection(rescue=True)), scene.writes) == ("NoDiskSpace", [])
-        scene.values = ValueSizes.of([(MIB, 10)])
+        scene.values = ValueSizes.from_size_counts([(MIB, 10)])
         await scene.sleep(5)
         assert await scene.step(Protection(rescue=True)) == "Rescued"
 
@@ -107,7 +110,9 @@ async def test_with_unknown_memory_a_regular_round_frees_only_a_harmless_writer(
 ):
     monkeypatch.setattr(copies, "read_compacted", AsyncMock(return_value=0))
     monkeypatch.setattr(copies, "read_past_writes", AsyncMock(return_value=past))
-    monkeypatch.setattr(LiveData, "count_values", AsyncMock(return_value=ValueSizes.of([(MIB, 9)])))
+    monkeypatch.setattr(
+        LiveData, "count_values", AsyncMock(return_value=ValueSizes.from_size_counts([(MIB, 9)]))
+    )
     cluster = cluster_of(using(0, db_size=2 * GIB, db_size_in_use=2 * GIB, db_size_quota=2 * GIB))
     cluster.metrics = AsyncMock(return_value=None)
     target = replace(TARGET, memory_size=None, controllers=controllers)

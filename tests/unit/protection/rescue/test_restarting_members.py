@@ -30,7 +30,7 @@ from tests.unit.protection.healers import prepared as prepared
 from tests.unit.protection.rescues import full
 from tests.unit.protection.restarting import beside, by_a_person, sizes
 
-TIGHT = Probes(found=(Probe(owner="Pod etcd"),))  # 21 s
+TIGHT = Probes(liveness_probes=(Probe(owner="Pod etcd"),))  # 21 s
 
 
 async def kubelet(world, member, first, life, away):

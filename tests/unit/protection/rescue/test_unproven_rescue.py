@@ -44,9 +44,9 @@ def test_an_acknowledged_disarm_counts_if_the_alarms_cannot_be_read_again(scene,
 @pytest.mark.parametrize(
     ("nospace", "counted", "is_refused"),
     [
-        (True, ValueSizes.of([(MIB, 2000)]), True),
-        (True, ValueSizes.of([(MIB, 10)]), False),
-        (False, ValueSizes.of([(MIB, 2000)]), True),
+        (True, ValueSizes.from_size_counts([(MIB, 2000)]), True),
+        (True, ValueSizes.from_size_counts([(MIB, 10)]), False),
+        (False, ValueSizes.from_size_counts([(MIB, 2000)]), True),
     ],
 )
 def test_a_command_is_refused_unless_its_copies_are_known_to_fit(

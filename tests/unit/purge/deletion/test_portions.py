@@ -34,7 +34,9 @@ class Store:
         self._removes, self._reuses, self._earlier = removes, reuses, earlier
 
     async def usage(self):
-        values = ValueSizes.of([(SIZE, len(self.objects)), *((len(v), 1) for v in self._earlier)])
+        values = ValueSizes.from_size_counts(
+            [(SIZE, len(self.objects)), *((len(v), 1) for v in self._earlier)]
+        )
         return QuotaUsage(self.in_use, QUOTA, QUOTA - self.file, values)
 
     async def write(self, objects):
@@ -73,7 +75,9 @@ class Among(Store):
         self._others = [2 * n + 1 if are_between else -1 - n for n in range(number)]
 
     async def usage(self):
-        values = ValueSizes.of((size, len(self.objects)) for size in (SIZE, self.OTHER))
+        values = ValueSizes.from_size_counts(
+            (size, len(self.objects)) for size in (SIZE, self.OTHER)
+        )
         return QuotaUsage(self.in_use, self.quota, self.quota - self.file, values)
 
     async def read_neighbors(self, neighbors):
@@ -153,7 +157,7 @@ def test_the_estimate_is_near_the_compactions_that_the_purge_makes(mib, share, a
 def test_the_most_compactions_are_near_those_of_a_real_etcd():
     """etcd 3.7 had 477 of 512 MiB, with a TaskRun beside each Pod. It was compacted 18 times."""
     pods, pod, run = 14_904, 18_434, 14_336
-    values = ValueSizes.of([(pod, pods), (run, pods)])
+    values = ValueSizes.from_size_counts([(pod, pods), (run, pods)])
     usage = QuotaUsage(468 << 20, 512 << 20, 35 << 20, values)
     count = count_compactions(usage, DeletionsNeedingRoom(pods, pods * pod, pods * pod), history=10)
     assert count.least < 18
@@ -161,14 +165,18 @@ def test_the_most_compactions_are_near_those_of_a_real_etcd():
 
 
 def test_history_costs_one_compaction_and_lies_beside_no_object():
-    usage = QuotaUsage(930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.of([(SIZE, 200)]))
+    usage = QuotaUsage(
+        930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.from_size_counts([(SIZE, 200)])
+    )
     count = count_compactions(usage, DeletionsNeedingRoom(200, 200 * SIZE, 200 * SIZE), history=DAY)
     assert count.most == 1
 
 
 def test_the_most_compactions_do_not_count_on_the_free_pages_of_the_beginning():
     def most(in_use):
-        usage = QuotaUsage(in_use * SIZE, 4000 * SIZE, 560 * SIZE, ValueSizes.of([(SIZE, in_use)]))
+        usage = QuotaUsage(
+            in_use * SIZE, 4000 * SIZE, 560 * SIZE, ValueSizes.from_size_counts([(SIZE, in_use)])
+        )
         return count_compactions(
             usage, DeletionsNeedingRoom(1700, 1700 * SIZE, 1700 * SIZE), DAY
         ).most
@@ -177,7 +185,7 @@ def test_the_most_compactions_do_not_count_on_the_free_pages_of_the_beginning():
 
 
 def test_no_end_is_announced_where_nothing_fits():
-    usage = QuotaUsage(995, 1000, 5, ValueSizes.of([(100, 9.95)]))
+    usage = QuotaUsage(995, 1000, 5, ValueSizes.from_size_counts([(100, 9.95)]))
     count = count_compactions(usage, DeletionsNeedingRoom(9, 900, 900, are_owners=True), history=10)
     assert count.in_words(120) == "at least 2m"
 

@@ -8,7 +8,13 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.errors import ClusterNotHealthy
-from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, file_room, headroom, room_in_batch
+from etcdmaint.health.room.fit import (
+    QuotaUsage,
+    ValueSizes,
+    allowed_file_growth,
+    headroom,
+    room_in_batch,
+)
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout.rewrite.worklist import Worklist
@@ -18,7 +24,7 @@ MIB = 1 << 20
 QUOTA = 2 << 30
 # With the copies of its values, that is 1 % of the quota. So little is written however long the history is.
 LITTLE = QUOTA // 200
-LARGE = ValueSizes.of([(MIB, 1000)])
+LARGE = ValueSizes.from_size_counts([(MIB, 1000)])
 
 
 def usage(in_use, file, **more):
@@ -79,7 +85,7 @@ async def test_what_was_written_counts_while_another_compaction_hides_it():
     etcd = Etcd(usage(0.5, 0.9))
     await etcd.rewrite(worklist(300, MIB), defragments=False)
     # The file has not grown, but a compaction beside a backup copies each new value once.
-    assert max(etcd.batches) <= file_room(etcd.usage)
+    assert max(etcd.batches) <= allowed_file_growth(etcd.usage)
 
 
 async def test_a_defragmentation_that_has_made_no_room_is_not_repeated():
@@ -132,7 +138,7 @@ async def test_the_batches_after_refused_ones_are_compacted_as_usual():
     etcd = RefusingEtcd(usage(0.5, 0.9), accepts_from=200)
     await etcd.rewrite(worklist(400, MIB), defragments=False)
     assert sum(etcd.batches) == 200 * MIB
-    assert all(0 < each <= file_room(etcd.usage) for each in etcd.batches[1:])
+    assert all(0 < each <= allowed_file_growth(etcd.usage) for each in etcd.batches[1:])
 
 
 @pytest.mark.parametrize("is_changed", [True, False])
@@ -175,15 +181,17 @@ def test_a_value_that_stays_on_a_page_has_the_whole_page_copied():
     work.take([stored(at, 1800) for at in range(2000)])
     work.add(PendingValue(at, b"%d" % at, 0) for at in range(0, 2000, 2))
     empty = usage(0.1, 0.9)
-    assert file_room(empty) - work.room(empty, 0, 1000, 0) >= 1000 * 4096
+    assert allowed_file_growth(empty) - work.room(empty, 0, 1000, 0) >= 1000 * 4096
 
 
 def test_a_batch_leaves_the_headroom_in_which_nospace_can_be_disarmed():
     nearly_full = usage(0.89, 0.89)
-    assert room_in_batch(nearly_full, 0, 1) == headroom(nearly_full) < file_room(nearly_full)
+    assert (
+        room_in_batch(nearly_full, 0, 1) == headroom(nearly_full) < allowed_file_growth(nearly_full)
+    )
 
 
 def test_a_batch_leaves_room_for_the_compaction_of_earlier_history():
     compacted = usage(0.5, 0.9, values=LARGE)
     assert room_in_batch(compacted, 30 * MIB, 10, 0, 0) >= 30 * MIB
-    assert room_in_batch(replace(compacted, history=100), 30 * MIB, 10, 0, 0) < 0
+    assert room_in_batch(replace(compacted, uncompacted_revisions=100), 30 * MIB, 10, 0, 0) < 0

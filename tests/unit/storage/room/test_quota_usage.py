@@ -18,7 +18,7 @@ def sizes(member_id, in_use, file, quota):
 async def test_the_fullest_member_and_the_least_room_in_any_file_count(order):
     found = {1: sizes(1, 60, 60, 100), 2: sizes(2, 10, 95, 100), 3: sizes(3, 90, 90, 200)}
     usage = await usage_of(Mock(), {each: found[each] for each in order}, None, volumes=None)
-    assert (usage.in_use, usage.quota, usage.spare) == (60, 100, 5)
+    assert (usage.in_use, usage.quota, usage.bytes_below_quota) == (60, 100, 5)
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,6 @@ def test_a_round_leaves_the_room_that_its_compaction_asks_for(deleted):
     asked.take_before(store)
     asked.take(set(store) - set(objects[:deleted]))
     between = deleted // 10 * size_of(store[0])
-    assert between < asked.sizes(deleted).bytes <= planned.copied(0, deleted)
+    assert between < asked.sizes(deleted).total_bytes <= planned.copied(0, deleted)
     # One transaction, and the ends of two others.
-    assert asked.sizes(deleted).bytes <= between + (110 + 2 * 32) * size_of(store[0])
+    assert asked.sizes(deleted).total_bytes <= between + (110 + 2 * 32) * size_of(store[0])
