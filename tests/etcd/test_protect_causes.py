@@ -51,8 +51,8 @@ async def test_two_managers_of_the_same_second_are_both_named(cluster):
 
 
 async def test_small_values_are_named_in_a_large_file(cluster, monkeypatch):
-    monkeypatch.setattr(module, "MOST_REVISIONS", 16)
-    monkeypatch.setattr("etcdmaint.storage.writes.latest_changes.MOST_REVISIONS", 16)
+    monkeypatch.setattr(module, "MAX_CHANGE_REVISIONS", 16)
+    monkeypatch.setattr("etcdmaint.storage.writes.latest_changes.MAX_CHANGE_REVISIONS", 16)
     put(cluster, b"/earlier", b"x" * 1_000_000, 3)
     put(cluster, b"/service/batman/status", b'{"optime":67108960}', 20)
     cluster.etcdctl("defrag")  # commits, so that the size is known

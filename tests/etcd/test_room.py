@@ -10,7 +10,7 @@ from etcdmaint.health.room import fit as room
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
-from etcdmaint.storage.scan import EVERYTHING
+from etcdmaint.storage.scan import ALL_KEYS
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
@@ -111,7 +111,7 @@ async def compact_a_batch(cluster, keys):
     (member,) = cluster.members
     async with await connect(cluster) as client:
         stored = (await client.client(member.id).range(b"\0", b"\0")).kvs
-    work = Worklist([EVERYTHING])
+    work = Worklist([ALL_KEYS])
     work.take(stored)
     work.add(PendingValue(kv.mod_revision, kv.key, 0) for kv in stored[keys])
     batch = work.values

@@ -16,7 +16,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from etcdmaint.storage.source import ClusterSource
+from etcdmaint.storage.source import ReaderSource
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text
@@ -175,12 +175,12 @@ def test_nothing_is_reported_before_the_watch_has_begun(
     etcd_cluster_factory, etcdmaint, monkeypatch
 ):
     """The member is chosen later than the first report is due, as on a busy machine."""
-    choose = ClusterSource.reader
+    choose = ReaderSource.reader
 
     async def late(source):
         await asyncio.sleep(0.5)
         return await choose(source)
 
-    monkeypatch.setattr(ClusterSource, "reader", late)
+    monkeypatch.setattr(ReaderSource, "reader", late)
     said = etcdmaint("top", endpoints(etcd_cluster_factory(size=1)), "--for=10ms")
     assert "seen at member etcd-0" in said.out

@@ -24,7 +24,7 @@ from etcdmaint.purge.field_selector import FieldCondition, has_fields
 from etcdmaint.purge.last_write import WRITTEN_EARLIER, last_write
 from etcdmaint.purge.outline import Outline, outline_of
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.usage import file_bytes, size_of
+from etcdmaint.storage.usage import entry_file_bytes, file_bytes
 
 _DOTS: Final = frozenset({".", ".."})
 CONDITIONS: Final = (
@@ -164,7 +164,7 @@ class PurgeMatch:
         The removal of each finalizer but the last writes it once more.
         """
         writes = max(len(self.outline.finalizers) if self.outline else 0, 1)
-        return writes * size_of(self.entry) + self.tombstone_bytes
+        return writes * entry_file_bytes(self.entry) + self.tombstone_bytes
 
 
 @dataclass(slots=True)

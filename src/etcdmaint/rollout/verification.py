@@ -151,10 +151,10 @@ def _faults(row: ResourceStatistics) -> tuple[str, ...]:
     # This row sums up all resources beyond those that the scan counts one by one.
     if row.name == OTHERS_ROW_NAME:
         faults.append("these are of more resources than are told apart")
-    if frames := row.of(*FRAMED_CONTENTS):
+    if frames := row.count_with_content(*FRAMED_CONTENTS):
         faults.append(format_count(frames, "is a frame", "are frames"))
     # Also under a key of no known resource: it may belong to a resource that is newer than we are.
-    if unread := row.of(ValueContent.ENCRYPTED):
+    if unread := row.count_with_content(ValueContent.ENCRYPTED):
         faults.append(
             f"{format_count(unread, 'is encrypted and was', 'are encrypted and were')} not looked into"
         )
@@ -175,7 +175,7 @@ def is_to_be_listed(row: ResourceStatistics) -> bool:
     It need not where something is wrong already, and cannot list what it keeps for itself, nor keys of no
     known resource.
     """
-    return row.located and row.name not in _INTERNAL_NAMES and not _faults(row)
+    return row.is_kubernetes_resource and row.name not in _INTERNAL_NAMES and not _faults(row)
 
 
 def _judge(row: ResourceStatistics, listed: int | str | None) -> DowngradeFinding:

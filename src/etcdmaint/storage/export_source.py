@@ -11,7 +11,7 @@ from etcdmaint.objects import decoding
 from etcdmaint.objects.paths import mapping_at
 from etcdmaint.objects.restoring import CRDS, NAMESPACES
 from etcdmaint.storage.export import Export, Plaintext
-from etcdmaint.storage.scan import Span, spans_of
+from etcdmaint.storage.scan import Span, merge_ranges
 
 
 def prefixes_of(export: Export) -> tuple[bytes, ...]:
@@ -30,7 +30,7 @@ async def live_spans(export: Export, reader: RangeReader, revision: int) -> tupl
     """
     keyspace = export.keyspace
     selection = export.selection
-    spans = spans_of([(each, prefix_end(each)) for each in prefixes_of(export)])
+    spans = merge_ranges([(each, prefix_end(each)) for each in prefixes_of(export)])
     if not selection.namespaces:
         return spans
     prefixes = [keyspace.prefix(*NAMESPACES), keyspace.prefix(*CRDS)]
@@ -51,7 +51,7 @@ async def live_spans(export: Export, reader: RangeReader, revision: int) -> tupl
                 # An unknown resource, or a cluster-scoped one that was named, is read whole.
                 prefixes.append(prefix)
             start = prefix_end(prefix) if prefix.endswith(b"/") else key + b"\0"
-    return spans_of([(each, prefix_end(each)) for each in prefixes])
+    return merge_ranges([(each, prefix_end(each)) for each in prefixes])
 
 
 def keys_at(file: DatabaseFile, prefixes: tuple[bytes, ...], revision: int) -> Iterator[KeyValue]:

@@ -1,6 +1,6 @@
 """Measures the old revisions, which no client sees and which are often most of an etcd.
 
-`read_history` counts them exactly in a file, and `compare` estimates them in a running etcd. That reports no
+`read_history` counts them exactly in a file, and `estimate_history` estimates them in a running etcd. That reports no
 sizes of old revisions, and a watch would make it load them all at once. So it is read twice: at the oldest
 revision that is left, and at the newest. A key's `version` counts its writes, so it shows how many revisions
 lie between. Their sizes are taken as the mean of the two readings. Keys that were both created and deleted in
@@ -18,7 +18,7 @@ from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage.groups import Group, Heaviest
+from etcdmaint.storage.groups import BoundedCounts, Group
 from etcdmaint.storage.scan import Scanner, ScanProgress, covers
 
 
@@ -27,19 +27,19 @@ class RevisionHistory:
     """Old revisions by group: how many, and how many bytes of keys and values.
 
     `oldest` is the oldest revision that is left, and `newest` the one that it was compared with. `complete` is
-    false if `oldest` was compacted away meanwhile. `exact` says that each revision was read. `busiest` has the
+    false if `oldest` was compacted away meanwhile. `exact` says that each revision was read. `most_old_revisions` has the
     keys with the most old revisions, each as (revisions, key, bytes).
     """
 
     oldest: int
     newest: int
-    groups: Heaviest[Group] = field(default_factory=Heaviest)
-    busiest: list[tuple[int, bytes, int]] = field(default_factory=list)
+    groups: BoundedCounts[Group] = field(default_factory=BoundedCounts)
+    most_old_revisions: list[tuple[int, bytes, int]] = field(default_factory=list)
     complete: bool = True
     exact: bool = False
 
 
-def held(old: KeyValue | None, new: KeyValue | None) -> tuple[int, int]:
+def old_revisions_of_key(old: KeyValue | None, new: KeyValue | None) -> tuple[int, int]:
     """Return the number and bytes of a key's old revisions, from its oldest and its present entry.
 
     With version 3 at the oldest revision and 7 now, there are four: the one that was read, and three between.
@@ -62,7 +62,7 @@ def _size(entry: KeyValue) -> int:
     return len(entry.key) + len(entry.value)
 
 
-async def compare(
+async def estimate_history(
     scanner: Scanner,
     progress: ScanProgress,
     group_of: Callable[[KeyValue], Group],
@@ -71,7 +71,7 @@ async def compare(
 ) -> RevisionHistory:
     """Estimate the old revisions by reading all keys as they are and as they were.
 
-    `keep` is the number of `busiest` keys. `progress` says what to read, and is updated. Raises what
+    `keep` is the number of `most_old_revisions` keys. `progress` says what to read, and is updated. Raises what
     `Scanner.chunks` raises.
     """
     await scanner.wait_for_lock(progress)
@@ -96,7 +96,7 @@ async def compare(
         ):
             async for pairs in _side_by_side(before, after):
                 for old, new in pairs:
-                    number, size = held(old, new)
+                    number, size = old_revisions_of_key(old, new)
                     entry = new or old
                     if number == 0 or entry is None:
                         continue
@@ -105,7 +105,7 @@ async def compare(
                 busiest = heapq.nlargest(keep, busiest)
     except RevisionCompacted:
         history.complete = False
-    history.busiest = busiest
+    history.most_old_revisions = busiest
     return history
 
 
@@ -114,8 +114,8 @@ def read_history(
 ) -> RevisionHistory:
     """Count the old revisions in a file, each of which is there to be read. Raises InvalidInput."""
     history = RevisionHistory(0, 0, exact=True)
-    keys = Heaviest[bytes](most=5_000)
-    progress.expected = None
+    keys = BoundedCounts[bytes](most=5_000)
+    progress.expected_keys = None
     for current, old in file.revisions():
         progress.keys += len(current)
         for entry in old:
@@ -127,7 +127,7 @@ def read_history(
         history.newest = file.newest_revision
         history.oldest = min(history.oldest or history.newest, *revisions, history.newest)
     by_revisions = ((count.values, key, count.bytes) for key, count in keys.counts.items())
-    history.busiest = heapq.nlargest(keep, by_revisions)
+    history.most_old_revisions = heapq.nlargest(keep, by_revisions)
     return history
 
 

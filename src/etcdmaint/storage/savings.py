@@ -52,7 +52,7 @@ class ResourceEstimate:
     """The counts of one resource, and in `savings` what each `minSize` would frame of it.
 
     - `values`, `bytes`: the number and total size of the plaintexts. `sizes` has each one's size.
-    - `above`: the values that are too large for a frame. `framed`: those that are frames already.
+    - `too_large_to_frame`: the values that are too large for a frame. `framed`: those that are frames already.
     - `unread`: the values whose plaintext could not be read.
 
     If the resource is not `included`, only its `values` are counted.
@@ -65,7 +65,7 @@ class ResourceEstimate:
     sizes: array[int] = field(default_factory=lambda: array("I"))
     values: int = 0
     bytes: int = 0
-    above: int = 0
+    too_large_to_frame: int = 0
     framed: int = 0
     unread: int = 0
 
@@ -80,7 +80,7 @@ class Estimator:
     Savings are counted for each of `MIN_SIZES` and for `min_size`, the one that is planned for. The pages of
     etcd's file are counted for that one alone:
 
-    - `live`: all live revisions as they are. `then`: all of them once they are compressed.
+    - `live`: all live revisions as they are. `pages_after_compression`: all of them once they are compressed.
     - `written`: what enabling compression would write, in `rewritten` values.
 
     `on_frame` gets each value that would be written, and its new size. One thread at a time may add.
@@ -109,7 +109,7 @@ class Estimator:
 
         self.live = PagePacker()
         self.written = PagePacker()
-        self.then = PagePacker()
+        self.pages_after_compression = PagePacker()
         self.rewritten = 0
         self._sizes = Counter[int]()
         self._min_size = min_size
@@ -177,7 +177,7 @@ class Estimator:
                         self._on_frame(entry, framed)
             self.live.add(len(key) + bare)
             self._sizes[(len(key) + bare) | _SIZE_STEP] += 1
-            self.then.add(len(key) + new_size)
+            self.pages_after_compression.add(len(key) + new_size)
 
     def _plaintext(self, row: ResourceEstimate, key: bytes, value: bytes) -> bytes | None:
         """Count a value in its row. Return its plaintext if it could be framed, else None."""
@@ -192,14 +192,14 @@ class Estimator:
         if form.content in FRAMED_CONTENTS:
             row.framed += 1
         elif size > MAX_PLAINTEXT_BYTES:
-            row.above += 1
+            row.too_large_to_frame += 1
         elif size >= self._min_sizes[0]:
             return plaintext
         return None
 
 
 @dataclass(frozen=True, slots=True)
-class Fill:
+class FullestMemberSizes:
     """The sizes of the fullest member, in bytes: `used` is its file, and `in_use` the part that is not free.
 
     `quota` is None if it has none, or if that is not known (`quota_known` is False).
@@ -222,7 +222,7 @@ class FileForecast:
     - `batches`: how many the rewrite needs. 0 if it fits as it is, and None if it cannot fit.
     """
 
-    fill: Fill
+    fill: FullestMemberSizes
     live: int
     written: int
     peak: int
@@ -261,7 +261,7 @@ class FileForecast:
 
 
 def forecast_file(
-    fill: Fill,
+    fill: FullestMemberSizes,
     *,
     live: int,
     written: int,

@@ -24,12 +24,12 @@ from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.etcd.types import Chunk, KeyValue, common_prefix, prefix_end
 
 if TYPE_CHECKING:
-    from etcdmaint.storage.source import ClusterSource
+    from etcdmaint.storage.source import ReaderSource
 
 Span = tuple[bytes, bytes]
 """Keys from the first on, up to but without the second (`b"\\0"`: no end)."""
 
-EVERYTHING: Span = (b"\0", b"\0")
+ALL_KEYS: Span = (b"\0", b"\0")
 
 # Seconds between two checks of the lock, and of etcd's latency.
 LOCK_SECONDS = 5.0
@@ -42,8 +42,8 @@ _WAKING_SECONDS = 0.05
 # After so many pauses of a second, a scan reads for a second. So it ends even if etcd stays slow.
 _MAX_PAUSES = 10
 # Reading is tried so often in a row, a second apart, before a scan gives up.
-MOST_FAILURES = 30
-PASSING = (
+MAX_FAILURES = 30
+TRANSIENT_ERRORS = (
     errors.MemberUnreachable,
     errors.ConnectionLost,
     errors.RPCTimeout,
@@ -70,18 +70,18 @@ class ScanProgress:
     """How far a scan has come through its `spans`.
 
     `revisions` has each revision that was read at, in order. With more than one, the result is no consistent
-    snapshot. `position` is the next key, and `keys` and `bytes` count what was read. `expected` is the number
-    of keys at the start, or None if only reading shows it. `waiting` says for whom or what, while it waits.
+    snapshot. `position` is the next key, and `keys` and `bytes` count what was read. `expected_keys` is the number
+    of keys at the start, or None if only reading shows it. `waiting_for` says for whom or what, while it waits.
     """
 
-    spans: tuple[Span, ...] = (EVERYTHING,)
+    spans: tuple[Span, ...] = (ALL_KEYS,)
     position: bytes = b""
     revisions: list[int] = field(default_factory=list)
     keys: int = 0
     bytes: int = 0
-    expected: int | None = 0
+    expected_keys: int | None = 0
     finished: bool = False
-    waiting: str = ""
+    waiting_for: str = ""
 
     @property
     def consistent(self) -> bool:
@@ -107,12 +107,12 @@ class Scanner:
 
     def __init__(
         self,
-        source: ClusterSource,
+        source: ReaderSource,
         *,
         clock: Clock,
         lock: LockObserver,
         bytes_per_second: float | None,
-        patience: float = MOST_FAILURES,
+        patience: float = MAX_FAILURES,
     ) -> None:
         self._patience = patience
         self.source = source
@@ -168,7 +168,7 @@ class Scanner:
                 for start, end in progress.left:
                     async with aclosing(reader.read(start, end, progress.revisions[-1])) as chunks:
                         async for chunk in chunks:
-                            await self.spend(chunk.size)
+                            await self.charge_rate_limit(chunk.size)
                             yield chunk
                             progress.position = chunk.entries[-1].key + b"\0"
                             progress.keys += len(chunk.entries)
@@ -182,7 +182,7 @@ class Scanner:
                 if exact:
                     raise
                 pinned = False
-            except PASSING:
+            except TRANSIENT_ERRORS:
                 failures += 1
                 # A scan that cannot even begin says so at once.
                 if not begun or failures > self._patience:
@@ -194,33 +194,33 @@ class Scanner:
         if self._clock.monotonic() < self._lock_due:
             return
         while holder := await self._lock.holder():
-            progress.waiting = holder
+            progress.waiting_for = holder
             await self._clock.sleep(LOCK_SECONDS)
-        progress.waiting = ""
+        progress.waiting_for = ""
         self._lock_due = self._clock.monotonic() + LOCK_SECONDS
 
-    async def give_way(self, progress: ScanProgress) -> None:
+    async def wait_while_etcd_is_busy(self, progress: ScanProgress) -> None:
         """Wait while etcd is slow or its lock is held, as a scan does. For a caller that writes."""
         try:
             if self._rate is not None:
                 self._latency_reader = self._latency_reader or await self.source.reader()
                 await self._begin(self._latency_reader, progress)
                 await self._wait_while_slow(self._latency_reader, progress)
-        except PASSING:
+        except TRANSIENT_ERRORS:
             self._latency_reader = None
         await self.wait_for_lock(progress)
 
     async def _begin(self, reader: RangeReader, progress: ScanProgress) -> None:
         """Count the keys to read, and measure the member's usual latency, unless these are known."""
-        if not progress.expected:
+        if not progress.expected_keys:
             counts = [await reader.count(start, end) for start, end in progress.left]
-            progress.expected = progress.keys + sum(counts)
+            progress.expected_keys = progress.keys + sum(counts)
         if self._rate is not None and self._measured_client is not reader.client:
             # Not anew for the same member: it may be slow by now, which must not become what is usual.
             self._usual_latency = await self._median_latency(reader, progress)
             self._measured_client = reader.client
 
-    async def spend(self, size: int) -> None:
+    async def charge_rate_limit(self, size: int) -> None:
         """Charge `size` bytes to the rate limit. Wait until the earlier bytes are paid for.
 
         The next call waits for these. A caller that writes what was read charges its writes too.
@@ -246,9 +246,9 @@ class Scanner:
                 latency < _WAKING_SECONDS and await self._median_latency(reader, progress) <= limit
             ):
                 break
-            progress.waiting = "etcd, which answers slowly now"
+            progress.waiting_for = "etcd, which answers slowly now"
             await self._clock.sleep(LATENCY_SECONDS)
-        progress.waiting = ""
+        progress.waiting_for = ""
         self._latency_due = self._clock.monotonic() + LATENCY_SECONDS
 
     async def _median_latency(self, reader: RangeReader, progress: ScanProgress) -> float:
@@ -265,7 +265,7 @@ class Scanner:
 
 def covers(spans: tuple[Span, ...], key: bytes) -> bool:
     """Whether a key is in one of these spans."""
-    return spans == (EVERYTHING,) or any(
+    return spans == (ALL_KEYS,) or any(
         start <= key and (end == b"\0" or key < end) for start, end in spans
     )
 
@@ -286,10 +286,10 @@ def read_file(
 
     Raises InvalidInput, and what `take` raises.
     """
-    progress.expected = None
+    progress.expected_keys = None
     for entries, _ in file.revisions(prefixes_of(progress.spans)):
         progress.revisions = [file.newest_revision]
-        if progress.spans != (EVERYTHING,):
+        if progress.spans != (ALL_KEYS,):
             entries = [entry for entry in entries if covers(progress.spans, entry.key)]
         take(entries)
         progress.keys += len(entries)
@@ -297,7 +297,7 @@ def read_file(
     progress.finished = True
 
 
-def spans_of(spans: Sequence[Span]) -> tuple[Span, ...]:
+def merge_ranges(spans: Sequence[Span]) -> tuple[Span, ...]:
     """Return the same keys as spans that are sorted and do not overlap."""
     merged: list[Span] = []
     for start, end in sorted(spans):

@@ -19,7 +19,7 @@ _MAX_LAG = 1000
 _STATUS_SECONDS = 2.0
 
 
-class ClusterSource:
+class ReaderSource:
     """Hands out readers of a cluster, and chooses the best member anew for each.
 
     `timeout` (seconds) is for each call. `low_memory` and `keys_only` are passed to the reader. `member` is the

@@ -32,7 +32,7 @@ _NO_OBJECT: Final = frozenset({ValueContent.OPAQUE, ValueContent.EMPTY})
 _ORDINARY: Final = (
     frozenset(ValueContent) - FRAMED_CONTENTS - DAMAGED_CONTENTS - _NO_OBJECT - {ValueContent.NEWER}
 )
-NEAR_LIMIT: Final = 1 << 20
+NEAR_LIMIT_BYTES: Final = 1 << 20
 """Bytes. etcd takes 1.5 MiB in a request: an object at that limit can be neither changed nor deleted."""
 
 
@@ -59,17 +59,17 @@ class KeyRecord(NamedTuple):
 
 @dataclass(slots=True)
 class ResourceStatistics:
-    """The counts of one resource (`deployments.apps`), or of other keys with one beginning (not `located`).
+    """The counts of one resource (`deployments.apps`), or of other keys with one beginning (not `is_kubernetes_resource`).
 
     - `writes`: how often its keys were written since they were created.
     - `near_limit`: the values above NEAR_LIMIT without compression.
     - `stale`: the values that the compression policy or the encryption configuration would write otherwise.
     - `undecided`: those of which that is not known, since they were not decrypted or cannot be read.
-    - `compressed_away`: the bytes that its frames save.
+    - `bytes_saved`: the bytes that its frames save.
     """
 
     name: str
-    located: bool
+    is_kubernetes_resource: bool
     rule: CompressionRule | None = None
     examine: Examiner = examine
     forms: dict[StorageForm, ValueCount] = field(default_factory=dict)
@@ -78,29 +78,31 @@ class ResourceStatistics:
     near_limit: int = 0
     stale: ValueCount = field(default_factory=ValueCount)
     undecided: int = 0
-    compressed_away: int = 0
+    bytes_saved: int = 0
 
     @property
     def total(self) -> ValueCount:
         """The values and bytes of all forms together."""
         return sum(self.forms.values(), ValueCount())
 
-    def of(self, *contents: ValueContent) -> int:
+    def count_with_content(self, *contents: ValueContent) -> int:
         """Count the values that have these contents, whatever they are encrypted with."""
         return sum(each.values for form, each in self.forms.items() if form.content in contents)
 
     @property
     def damaged(self) -> int:
         """The number of damaged values. Under an object's key, an opaque or empty value is one too."""
-        return self.of(*DAMAGED_CONTENTS, *(_NO_OBJECT if self.located else ()))
+        return self.count_with_content(
+            *DAMAGED_CONTENTS, *(_NO_OBJECT if self.is_kubernetes_resource else ())
+        )
 
     @property
     def newer(self) -> int:
         """The number of intact frames that only a newer release can read."""
-        return self.of(ValueContent.NEWER)
+        return self.count_with_content(ValueContent.NEWER)
 
 
-def none_for(_group: str, _resource: str) -> None:
+def no_rule_for(_group: str, _resource: str) -> None:
     """Return None: the `rule_for` of a caller without a policy."""
 
 
@@ -109,23 +111,23 @@ class StorageStatistics:
 
     `rule_for` takes an API group and a resource, and returns its compression rule, or None.
     `keep` is how many values each of `damaged`, `newer` and `near_limit` remembers.
-    `top` is how many of the `largest` and of the `busiest`, which were written most often since their creation.
+    `top` is how many of the `largest` and of the `most_written`, which were written most often since their creation.
     """
 
     def __init__(
         self,
         object_reader: ObjectReader,
         *,
-        rule_for: Callable[[str, str], CompressionRule | None] = none_for,
+        rule_for: Callable[[str, str], CompressionRule | None] = no_rule_for,
         keep: int = 20,
         top: int = 0,
     ) -> None:
         def make(name: str, resource: tuple[str, str] | None) -> ResourceStatistics:
             if resource is None:
-                return ResourceStatistics(name, located=False)
+                return ResourceStatistics(name, is_kubernetes_resource=False)
             return ResourceStatistics(
                 name,
-                located=True,
+                is_kubernetes_resource=True,
                 rule=rule_for(*resource),
                 examine=object_reader.examiner_for(*resource),
             )
@@ -134,8 +136,8 @@ class StorageStatistics:
         self.newer: list[KeyRecord] = []
         self.near_limit: list[KeyRecord] = []
         self.largest: list[KeyRecord] = []
-        self.busiest: list[KeyRecord] = []
-        self.compressed_away = 0
+        self.most_written: list[KeyRecord] = []
+        self.bytes_saved = 0
         """Bytes that etcd would hold more if every frame were stored uncompressed."""
         self._table = ResourceTable(object_reader.keyspace, make)
         self._keyspace = object_reader.keyspace
@@ -171,7 +173,7 @@ class StorageStatistics:
             # compression.
             form, plaintext, stale = row.examine(value, key)
             # A frame begins with a zero byte, but so may any value of another application.
-            if not row.located and only_looks_framed(self._keyspace, key, value):
+            if not row.is_kubernetes_resource and only_looks_framed(self._keyspace, key, value):
                 form = StorageForm(ValueContent.OPAQUE)
             count = row.forms.get(form)
             if count is None:
@@ -187,33 +189,35 @@ class StorageStatistics:
             if (
                 content in _ORDINARY
                 and row.rule is None
-                and not (stale or top or size > NEAR_LIMIT)
+                and not (stale or top or size > NEAR_LIMIT_BYTES)
             ):
                 continue
             if content in FRAMED_CONTENTS and plaintext is not None:
-                self.compressed_away += len(plaintext) - size
-                row.compressed_away += len(plaintext) - size
+                self.bytes_saved += len(plaintext) - size
+                row.bytes_saved += len(plaintext) - size
             if row.rule is not None or stale:
                 if plaintext is None:
                     row.undecided += 1
                 elif stale or (row.rule and row.rule.stale(content in FRAMED_CONTENTS, plaintext)):
                     row.stale += ValueCount(1, size)
-            damaged = content in DAMAGED_CONTENTS or (row.located and content in _NO_OBJECT)
+            damaged = content in DAMAGED_CONTENTS or (
+                row.is_kubernetes_resource and content in _NO_OBJECT
+            )
             is_newer = content is ValueContent.NEWER
             full_size = uncompressed_size(value, plaintext)
-            if self._top or damaged or is_newer or full_size > NEAR_LIMIT:
+            if self._top or damaged or is_newer or full_size > NEAR_LIMIT_BYTES:
                 record = KeyRecord(key, size, version, mod_revision, lease, form, full_size)
                 records.append(record)
                 if damaged and len(self.damaged) < self._keep:
                     self.damaged.append(record)
                 if is_newer and len(self.newer) < self._keep:
                     self.newer.append(record)
-                if full_size > NEAR_LIMIT:
+                if full_size > NEAR_LIMIT_BYTES:
                     row.near_limit += 1
                     if len(self.near_limit) < self._keep:
                         self.near_limit.append(record)
         if self._top:
             largest = [*self.largest, *records]
-            busiest = [*self.busiest, *records]
+            busiest = [*self.most_written, *records]
             self.largest = heapq.nlargest(self._top, largest, key=lambda each: each.size)
-            self.busiest = heapq.nlargest(self._top, busiest, key=lambda each: each.version)
+            self.most_written = heapq.nlargest(self._top, busiest, key=lambda each: each.version)

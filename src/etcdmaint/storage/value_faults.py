@@ -23,13 +23,13 @@ from etcdmaint.compression.stored_value import (
 )
 from etcdmaint.errors import EncryptionKeyMissing
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.statistics import NEAR_LIMIT, uncompressed_size
+from etcdmaint.storage.statistics import NEAR_LIMIT_BYTES, uncompressed_size
 
-REQUEST_LIMIT: Final = 3 << 19
+REQUEST_LIMIT_BYTES: Final = 3 << 19
 """Bytes: the default of etcd's --max-request-bytes."""
-DATA_LIMIT: Final = 1 << 20
+DATA_LIMIT_BYTES: Final = 1 << 20
 """Bytes of data that Kubernetes allows in a Secret or a ConfigMap."""
-LARGE: Final = DATA_LIMIT * 9 // 10
+LARGE_VALUE_BYTES: Final = DATA_LIMIT_BYTES * 9 // 10
 """No value up to this size is near a limit."""
 
 _WITH_DATA_LIMIT: Final = (("", "secrets"), ("", "configmaps"))
@@ -39,7 +39,7 @@ _NAMED_KEYS: Final = 3
 _MAX_GROUPS: Final = 200
 
 
-class Fault(Enum):
+class ValueFault(Enum):
     """What is wrong with a value."""
 
     NO_KEY = auto()
@@ -61,7 +61,7 @@ class Fault(Enum):
 class FaultGroup(NamedTuple):
     """Values of one resource with one fault. The faults of size have no `form`."""
 
-    fault: Fault
+    fault: ValueFault
     resource: str
     form: StorageForm | None = None
 
@@ -74,24 +74,24 @@ class FaultyValues:
     largest: list[tuple[int, bytes]] = field(default_factory=list)
 
 
-def fault_of(form: StorageForm, *, is_object: bool, with_keys: bool) -> Fault | None:
+def fault_of(form: StorageForm, *, is_object: bool, with_keys: bool) -> ValueFault | None:
     """Return why a value of this form cannot be read. Other applications may store any bytes.
 
     `is_object`: it is under the key of a Kubernetes object. `with_keys`: encryption keys were tried on it.
     """
     content = form.content
     if content is ValueContent.ENCRYPTED:
-        return Fault.NO_KEY if with_keys else Fault.NOT_DECRYPTED
+        return ValueFault.NO_KEY if with_keys else ValueFault.NOT_DECRYPTED
     if content is ValueContent.NEWER:
-        return Fault.NEWER
+        return ValueFault.NEWER
     unreadable = content in DAMAGED_CONTENTS or (is_object and content in _NO_OBJECT)
     # aescbc has no authentication. A wrong key mostly gives invalid padding, but for one value in 256 the
     # padding is valid by chance, and the result is noise.
     if content is ValueContent.UNDECRYPTABLE or (
         unreadable and form.provider == "aescbc" and content is ValueContent.OPAQUE
     ):
-        return Fault.WRONG_KEY
-    return Fault.DAMAGED if unreadable else None
+        return ValueFault.WRONG_KEY
+    return ValueFault.DAMAGED if unreadable else None
 
 
 class ValueFaults:
@@ -117,7 +117,7 @@ class ValueFaults:
             return
         form, plaintext, stale = reader.examiner_for(*kind)(value, key)
         size = uncompressed_size(value, plaintext)
-        if size > LARGE and (too_large := _fault_of_size(size, kind)):
+        if size > LARGE_VALUE_BYTES and (too_large := _fault_of_size(size, kind)):
             self._count(FaultGroup(too_large, resource_display_name(*kind)), key, size)
         if form.content in FRAMED_CONTENTS and is_our_cluster and len(self.framed) < _MAX_GROUPS:
             self.framed[resource_display_name(*kind)] = bool(form.provider) or self.framed.get(
@@ -131,9 +131,9 @@ class ValueFaults:
             try:
                 reader.decrypt(value, key)
             except EncryptionKeyMissing:
-                fault = Fault.NO_IDENTITY
+                fault = ValueFault.NO_IDENTITY
         if fault:
-            self.no_objects += fault is Fault.DAMAGED and form.content in _NO_OBJECT
+            self.no_objects += fault is ValueFault.DAMAGED and form.content in _NO_OBJECT
             self._count(FaultGroup(fault, resource_display_name(*kind), form), key, size)
 
     def _count(self, group: FaultGroup, key: bytes, size: int) -> None:
@@ -154,10 +154,10 @@ class ValueFaults:
         return self.groups if self.no_objects < objects else {}
 
 
-def _fault_of_size(size: int, kind: tuple[str, str]) -> Fault | None:
-    if size > REQUEST_LIMIT:
-        return Fault.PAST_REQUEST_LIMIT
+def _fault_of_size(size: int, kind: tuple[str, str]) -> ValueFault | None:
+    if size > REQUEST_LIMIT_BYTES:
+        return ValueFault.PAST_REQUEST_LIMIT
     # A Secret or ConfigMap meets its limit on data first, unless it is within a tenth of etcd's limit already.
-    if kind in _WITH_DATA_LIMIT and 10 * size < 9 * REQUEST_LIMIT:
-        return Fault.NEAR_DATA_LIMIT
-    return Fault.NEAR_REQUEST_LIMIT if size > NEAR_LIMIT else None
+    if kind in _WITH_DATA_LIMIT and 10 * size < 9 * REQUEST_LIMIT_BYTES:
+        return ValueFault.NEAR_DATA_LIMIT
+    return ValueFault.NEAR_REQUEST_LIMIT if size > NEAR_LIMIT_BYTES else None

@@ -582,7 +582,7 @@ CAUSES = {
             lambda it: setattr(it.stored, "keys", None),
             {"storage_gateway_resources": None},
             15,
-            lambda it: it.gateways(marked=frozenset({"pods"})),
+            lambda it: it.gateways(marked_resources=frozenset({"pods"})),
         )
     },
     "EtcdCompressionBehindGateway": {"one": condition("Converged", "False", "BehindGateway", 5)},

@@ -9,7 +9,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.storage.groups import Attribution, By, Grouper, Heaviest, attribution_of, metadata_of
+from etcdmaint.storage.groups import (
+    Attribution,
+    BoundedCounts,
+    GroupBy,
+    Grouper,
+    attribution_of,
+    metadata_of,
+)
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.compression import objects
 from tests.unit.compression.objects import field
@@ -54,12 +61,12 @@ def test_an_object_tells_who_is_behind_it(
 ) -> None:
     assert attribution_of(value, at) == Attribution(owner, writer)
     entry = objects.entry(Keyspace().key(at), value or b"k8s:enc:aesgcm:v1:key:...")
-    for by, expected in ((By.OWNER, owner or writer), (By.WRITER, writer or owner)):
+    for by, expected in ((GroupBy.OWNER, owner or writer), (GroupBy.WRITER, writer or owner)):
         grouper = Grouper(ObjectReader(Keyspace()), by)
         assert [grouper.group(entry).by for _ in range(2)] == [expected] * 2
 
 
-@pytest.mark.parametrize("by", By)
+@pytest.mark.parametrize("by", GroupBy)
 def test_the_group_of_a_key_does_not_depend_on_the_keys_before_it(by):
     names = b"pods/a/p pods/a/ pods/a pods/ pods x.y/z x.y/w x.y/z/n ranges/serviceips ranges/servicenodeports"
     entries = [objects.entry(b"/registry/" + name, objects.JSON) for name in names.split()] * 2
@@ -84,7 +91,7 @@ def test_no_bytes_make_it_fail(value: bytes, resource: str, magic: bool) -> None
 
 
 def test_the_heavier_names_are_kept_and_nothing_is_lost() -> None:
-    counts = Heaviest[str](most=100)
+    counts = BoundedCounts[str](most=100)
     for number in range(1_000):
         counts.add(f"light-{number}", 1, 1)
         counts.add("heavy", 1, 50)

@@ -7,8 +7,13 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage.groups import By, Group, Grouper, ValueCount
-from etcdmaint.storage.history import RevisionHistory, compare, held, oldest_revision
+from etcdmaint.storage.groups import Group, GroupBy, Grouper, ValueCount
+from etcdmaint.storage.history import (
+    RevisionHistory,
+    estimate_history,
+    old_revisions_of_key,
+    oldest_revision,
+)
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import Scanner, ScanProgress
 from tests.unit.storage.memory import Alone, MemoryEtcd
@@ -40,15 +45,15 @@ CASES = {
 def test_a_keys_old_revisions_follow_from_its_two_versions(
     old: KeyValue | None, new: KeyValue | None, number: int, size: int
 ) -> None:
-    assert held(old, new) == (number, size)
+    assert old_revisions_of_key(old, new) == (number, size)
 
 
 async def history(
     etcd: MemoryEtcd, keep: int = 0, progress: ScanProgress | None = None
 ) -> RevisionHistory:
     scanner = Scanner(etcd, clock=etcd.clock, lock=Alone(), bytes_per_second=None)
-    group_of = Grouper(ObjectReader(Keyspace()), By.RESOURCE).group
-    return await compare(scanner, progress or ScanProgress(), group_of, keep=keep)
+    group_of = Grouper(ObjectReader(Keyspace()), GroupBy.RESOURCE).group
+    return await estimate_history(scanner, progress or ScanProgress(), group_of, keep=keep)
 
 
 @pytest.mark.parametrize("compacted", [0, 1, 2, 17, 30, 31])
@@ -77,8 +82,8 @@ async def test_every_key_is_compared_with_itself_however_the_chunks_fall() -> No
         Group("pods"): ValueCount(2, 2 * pod),
         Group("leases.coordination.k8s.io"): ValueCount(5, 5 * SIZE),
     }
-    assert found.busiest[0] == (5, KEY, 5 * SIZE)
-    assert len(found.busiest) == 2
+    assert found.most_old_revisions[0] == (5, KEY, 5 * SIZE)
+    assert len(found.most_old_revisions) == 2
     assert found.complete
     assert found.groups.total.values == 7
     heaviest, _ = max(found.groups.counts.items(), key=lambda each: each[1].bytes)
@@ -100,7 +105,7 @@ async def test_a_member_that_fails_does_not_cost_the_history() -> None:
     found = await history(etcd, progress=progress)
     assert found.complete
     assert found.groups.total.values == 10
-    assert (progress.keys, progress.expected) == (10, 10)
+    assert (progress.keys, progress.expected_keys) == (10, 10)
     assert etcd.readers > 3
 
 

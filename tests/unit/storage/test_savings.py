@@ -23,7 +23,13 @@ from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.rollout.rewrite.batch_plan import BatchForecast
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.savings import MIN_SIZES, Estimator, Fill, ResourceEstimate, forecast_file
+from etcdmaint.storage.savings import (
+    MIN_SIZES,
+    Estimator,
+    FullestMemberSizes,
+    ResourceEstimate,
+    forecast_file,
+)
 from tests.unit.compression import objects
 from tests.unit.compression.encryption.files import configured, keyed
 from tests.unit.compression.objects import entry
@@ -82,7 +88,7 @@ def test_frames_damage_and_giants_are_told_and_not_compressed() -> None:
         ]
     )
     row = found.rows["pods"]
-    assert (row.values, row.framed, row.above, row.unread) == (2, 1, 1, 2)
+    assert (row.values, row.framed, row.too_large_to_frame, row.unread) == (2, 1, 1, 2)
     assert found.savings[256].values == 0
     assert row.bytes == len(frame.decode(objects.DEFLATED)) + len(giant)
 
@@ -146,19 +152,25 @@ GIB = 1 << 30
 @pytest.mark.parametrize(
     ("fill", "live", "written", "batches", "conclusion"),
     [
-        (Fill(1 * GIB, 1 * GIB, 8 * GIB), 1 * GIB, 1 * GIB, 0, "fits"),
-        (Fill(7 * GIB, 1 * GIB, 8 * GIB), 1 * GIB, 1 * GIB, 1, "then 1 batch"),
-        (Fill(7 * GIB, 6 * GIB, 8 * GIB), 2 * GIB, 2 * GIB, 1, "then 1 batch"),
-        (Fill(7.9 * GIB, 3 * GIB, 8 * GIB), 3 * GIB, 0.1 * GIB, 1, "then 1 batch"),
-        (Fill(7 * GIB, 6 * GIB, 8 * GIB), 6 * GIB, 3 * GIB, 3, "then 3 batches"),
-        (Fill(7 * GIB, 7 * GIB, 8 * GIB), 7.5 * GIB, 3 * GIB, None, "raise the quota"),
-        (Fill(7.9 * GIB, 7 * GIB, 8 * GIB), 7.5 * GIB, 0, 0, "fits"),
-        (Fill(7 * GIB, 7 * GIB, None), 7 * GIB, 3 * GIB, 0, "fits"),
-        (Fill(7 * GIB, 7 * GIB, None, False), 7 * GIB, 3 * GIB, 0, "not known"),
+        (FullestMemberSizes(1 * GIB, 1 * GIB, 8 * GIB), 1 * GIB, 1 * GIB, 0, "fits"),
+        (FullestMemberSizes(7 * GIB, 1 * GIB, 8 * GIB), 1 * GIB, 1 * GIB, 1, "then 1 batch"),
+        (FullestMemberSizes(7 * GIB, 6 * GIB, 8 * GIB), 2 * GIB, 2 * GIB, 1, "then 1 batch"),
+        (FullestMemberSizes(7.9 * GIB, 3 * GIB, 8 * GIB), 3 * GIB, 0.1 * GIB, 1, "then 1 batch"),
+        (FullestMemberSizes(7 * GIB, 6 * GIB, 8 * GIB), 6 * GIB, 3 * GIB, 3, "then 3 batches"),
+        (
+            FullestMemberSizes(7 * GIB, 7 * GIB, 8 * GIB),
+            7.5 * GIB,
+            3 * GIB,
+            None,
+            "raise the quota",
+        ),
+        (FullestMemberSizes(7.9 * GIB, 7 * GIB, 8 * GIB), 7.5 * GIB, 0, 0, "fits"),
+        (FullestMemberSizes(7 * GIB, 7 * GIB, None), 7 * GIB, 3 * GIB, 0, "fits"),
+        (FullestMemberSizes(7 * GIB, 7 * GIB, None, False), 7 * GIB, 3 * GIB, 0, "not known"),
     ],
 )
 def test_the_conclusion_follows_from_the_peak(
-    fill: Fill, live: int, written: int, batches: int | None, conclusion: str
+    fill: FullestMemberSizes, live: int, written: int, batches: int | None, conclusion: str
 ) -> None:
     """Rewriting writes everything once more before the old revisions can go."""
     found = forecast_file(
@@ -173,7 +185,7 @@ def test_the_conclusion_follows_from_the_peak(
 
 def test_a_single_batch_is_not_called_too_large_to_fit_at_once():
     found = forecast_file(
-        Fill(7 * GIB, GIB, 8 * GIB),
+        FullestMemberSizes(7 * GIB, GIB, 8 * GIB),
         live=GIB,
         written=GIB,
         then=GIB,

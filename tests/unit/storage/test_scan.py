@@ -17,14 +17,14 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.scan import (
-    EVERYTHING,
+    ALL_KEYS,
     LATENCY_SECONDS,
-    MOST_FAILURES,
+    MAX_FAILURES,
     QUICK_SECONDS,
     LockObserver,
     Scanner,
     ScanProgress,
-    spans_of,
+    merge_ranges,
 )
 from tests.unit.storage.memory import Alone, MemoryEtcd
 
@@ -73,7 +73,7 @@ async def test_everything_is_read_once_at_one_revision(etcd: MemoryEtcd) -> None
     assert keys == ALL
     assert progress.consistent
     assert progress.revisions == [8]
-    assert (progress.keys, progress.expected) == (7, 7)
+    assert (progress.keys, progress.expected_keys) == (7, 7)
 
 
 async def test_a_revision_that_is_compacted_away_is_replaced_and_that_is_told(
@@ -136,7 +136,7 @@ async def test_when_no_member_answers_for_too_long_it_gives_up_where_it_can_go_o
     progress = ScanProgress()
     with pytest.raises(ConnectionLost):
         await scanned(etcd, progress)
-    assert etcd.clock.slept.count(1.0) == MOST_FAILURES
+    assert etcd.clock.slept.count(1.0) == MAX_FAILURES
     assert progress.position == ALL[1] + b"\0"
     assert not progress.finished
     etcd.before = lambda _: None
@@ -164,7 +164,7 @@ async def test_it_waits_while_another_client_works_on_the_cluster(etcd: MemoryEt
     keys, progress = await scanned(etcd, lock=lock)
     assert keys == ALL
     assert etcd.clock.slept[:2] == [5.0, 5.0]
-    assert progress.waiting == ""
+    assert progress.waiting_for == ""
 
 
 async def test_it_waits_for_the_lock_in_the_middle_too(etcd: MemoryEtcd) -> None:
@@ -209,7 +209,7 @@ async def test_it_pauses_while_etcd_answers_late(etcd: MemoryEtcd) -> None:
     keys, progress = await scanned(etcd, rate=100.0)
     assert keys == ALL
     assert etcd.clock.slept.count(LATENCY_SECONDS) == 5
-    assert progress.waiting == ""
+    assert progress.waiting_for == ""
 
 
 async def test_an_etcd_that_stays_slow_is_read_to_the_end(etcd: MemoryEtcd) -> None:
@@ -256,11 +256,11 @@ async def test_only_what_was_asked_for_is_read(etcd: MemoryEtcd) -> None:
 
 
 def test_spans_are_sorted_and_do_not_overlap() -> None:
-    assert spans_of([(b"b", b"c"), (b"a", b"b"), (b"b", b"bb")]) == ((b"a", b"c"),)
-    assert spans_of([(b"d", b"e"), (b"a", b"b")]) == ((b"a", b"b"), (b"d", b"e"))
-    assert spans_of([(b"b", b"c"), (b"a", b"\0")]) == ((b"a", b"\0"),)
-    assert spans_of([(b"b", b"c"), (b"b", b"\0")]) == ((b"b", b"\0"),)
-    assert spans_of([EVERYTHING, EVERYTHING]) == (EVERYTHING,)
+    assert merge_ranges([(b"b", b"c"), (b"a", b"b"), (b"b", b"bb")]) == ((b"a", b"c"),)
+    assert merge_ranges([(b"d", b"e"), (b"a", b"b")]) == ((b"a", b"b"), (b"d", b"e"))
+    assert merge_ranges([(b"b", b"c"), (b"a", b"\0")]) == ((b"a", b"\0"),)
+    assert merge_ranges([(b"b", b"c"), (b"b", b"\0")]) == ((b"b", b"\0"),)
+    assert merge_ranges([ALL_KEYS, ALL_KEYS]) == (ALL_KEYS,)
 
 
 async def test_what_fails_at_an_entry_ends_the_scan_there(etcd: MemoryEtcd) -> None:

@@ -136,7 +136,7 @@ def test_the_largest_and_the_most_written_are_kept_and_no_more() -> None:
     ]
     statistics = counted(random.Random(3).sample(entries, 100), top=3)
     assert [record.size for record in statistics.largest] == [99, 98, 97]
-    assert [record.version for record in statistics.busiest] == [100, 99, 98]
+    assert [record.version for record in statistics.most_written] == [100, 99, 98]
 
 
 def test_hostile_keys_and_values_do_not_grow_it(monkeypatch: pytest.MonkeyPatch) -> None:

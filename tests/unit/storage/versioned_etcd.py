@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.types import Header, KeyValue, RangeResult
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 
 # So few neighboring keys are looked up one by one.
 _STRETCH = 16
@@ -64,7 +64,7 @@ class VersionedEtcd:
     def in_use(self):
         kept = [each for each in self.changes if each.mod_revision > self.compacted]
         kept += filter(None, (self._at(key, self.compacted) for key in self._by_key))
-        return sum(map(size_of, kept))
+        return sum(map(entry_file_bytes, kept))
 
     def _at(self, key, revision):
         entries = self._by_key.get(key, ())

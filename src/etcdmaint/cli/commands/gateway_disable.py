@@ -201,12 +201,12 @@ async def _conclude(connection: ConnectionOptions, names: list[str], everything:
     why_keep = f"gateways compress {format_list(policy.compress)}" if policy.compress else ""
     if not why_keep and count.frames:
         why_keep = f"{count.frames} other values are compressed"
-    # `unopened` values are encrypted. Only an API server can have compressed those.
+    # `undecrypted_values` values are encrypted. Only an API server can have compressed those.
     # So if there are any, the messages claim only that no gateway has compressed a value.
-    checked = " by a gateway" if count.unopened else ""
-    if count.unopened:
+    checked = " by a gateway" if count.undecrypted_values else ""
+    if count.undecrypted_values:
         console.print_line(
-            f"{count.unopened} encrypted values were not checked. They may be compressed if an API server ever "
+            f"{count.undecrypted_values} encrypted values were not checked. They may be compressed if an API server ever "
             "ran with --storage-compression-config. To check them, give the API server's --encryption-config."
         )
     if why_keep:

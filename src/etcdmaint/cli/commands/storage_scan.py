@@ -24,7 +24,7 @@ from etcdmaint.cli.source.scanning import (
 from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.groups import GroupBy, Grouper
 
 _CSV = "csv"
 _ALLOWED_WITH_APISERVER = {"from_apiserver", "kubeconfig", "context", "style"}
@@ -60,8 +60,8 @@ def _source_rule(flags: Flags) -> SourceRule:
 )
 @click.option(
     "--by",
-    type=click.Choice([each.value for each in By]),
-    default=By.RESOURCE.value,
+    type=click.Choice([each.value for each in GroupBy]),
+    default=GroupBy.RESOURCE.value,
     help="Count by this. An owner is the controller of an object, its field manager, a Helm release, an "
     "Event's source or a Lease's holder.",
 )
@@ -99,11 +99,13 @@ def scan(
     member can grow by hundreds of MiB, and by more over a slow network. If a member is short of memory, scan a
     snapshot with --file.
     """
-    if redact and By(by) in (By.OWNER, By.WRITER):
+    if redact and GroupBy(by) in (GroupBy.OWNER, GroupBy.WRITER):
         raise InvalidInput(
             "--redact", f"cannot be given with --by {by}: those are names of objects"
         )
-    if style == _CSV and any((policy_file, top, history, since, from_apiserver, by != By.RESOURCE)):
+    if style == _CSV and any(
+        (policy_file, top, history, since, from_apiserver, by != GroupBy.RESOURCE)
+    ):
         raise InvalidInput("-o csv", "has only values and bytes by resource and form: use -o json")
     if from_apiserver:
         _refuse_others()
@@ -115,19 +117,19 @@ def scan(
         from etcdmaint.cli.storage.scan_csv import print_csv
         from etcdmaint.cli.storage.scan_report import Scanned, build_report
         from etcdmaint.storage.scan import ScanProgress
-        from etcdmaint.storage.statistics import StorageStatistics, none_for
+        from etcdmaint.storage.statistics import StorageStatistics, no_rule_for
 
-        earlier = read_earlier(since, By(by)) if since else None
+        earlier = read_earlier(since, GroupBy(by)) if since else None
         statistics = StorageStatistics(
             scope.object_reader,
-            rule_for=policy.rule_for if policy else none_for,
+            rule_for=policy.rule_for if policy else no_rule_for,
             top=top,
         )
-        grouper = Grouper(scope.object_reader, By(by))
+        grouper = Grouper(scope.object_reader, GroupBy(by))
 
         def take(entries: Iterable[KeyValue]) -> None:
             statistics.add(entries)
-            if by != By.RESOURCE:
+            if by != GroupBy.RESOURCE:
                 grouper.add(entries)
 
         progress = ScanProgress(scope.spans)
@@ -144,7 +146,9 @@ def scan(
                 except EtcdmaintError as error:
                     # The scan may have taken an hour, so print its result first, and raise afterwards.
                     fault = error
-            scanned = Scanned(progress, statistics, By(by), grouper.counts, old_revisions, earlier)
+            scanned = Scanned(
+                progress, statistics, GroupBy(by), grouper.counts, old_revisions, earlier
+            )
             report = await build_report(etcd, scope, scanned, redact=redact)
         if style == _CSV:
             print_csv(report.resources)

@@ -7,7 +7,7 @@ its progress.
 `compact_after` serves purges and rewrites, which have stopped their own writes. `StepsBeforeRound` serves
 `etcdmaint compact`, whose last step is a *round*: the election in which API servers decide who compacts.
 
-`PASSING` are the errors that may go away by themselves, such as a timeout. `needs_no_steps` says that etcd has
+`TRANSIENT_ERRORS` are the errors that may go away by themselves, such as a timeout. `needs_no_steps` says that etcd has
 enough room to compact at once.
 """
 
@@ -48,7 +48,7 @@ from etcdmaint.storage.room.adjacent_values import AdjacentValues
 from etcdmaint.storage.room.quota_usage import quota_usage
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from etcdmaint.storage.sampling.live_sample import LiveSample
-from etcdmaint.storage.scan import MOST_FAILURES, PASSING, ScanProgress
+from etcdmaint.storage.scan import MAX_FAILURES, TRANSIENT_ERRORS, ScanProgress
 
 _UNCHECKED: Final = "warning: the room for this compaction is not checked, because"
 # etcd's own value for a member without a quota.
@@ -121,10 +121,10 @@ async def compact_after(
                 raise CompactionRefused(NO_ROOM, f"{error} {way_out}") from None
             except ClusterNotHealthy:
                 raise
-            except PASSING:
+            except TRANSIENT_ERRORS:
                 # Count only failures without progress between them.
                 failures = failures + 1 if compaction.compacted == compacted_before else 1
-                if failures > MOST_FAILURES:
+                if failures > MAX_FAILURES:
                     raise
             await clock.sleep(1.0)
 
@@ -373,9 +373,9 @@ class StepsBeforeRound:
                 return await compaction.take_all_but_last_step(self._state.version)
             except MembersDiffer:
                 raise
-            except PASSING:
+            except TRANSIENT_ERRORS:
                 failures = failures + 1 if compaction.steps == steps_before else 1
-                if failures > (MOST_FAILURES if compaction.steps else _FEW_FAILURES):
+                if failures > (MAX_FAILURES if compaction.steps else _FEW_FAILURES):
                     raise
             await asyncio.sleep(1.0)
 
@@ -449,7 +449,10 @@ class _Store:
         """Scan etcd at both revisions, and return the values that a compaction between them can copy."""
         adjacent = AdjacentValues(compacted, revision)
         scope = Scope(self._keyspace, bytes_per_second=self._bytes_per_second)
-        for scan_revision, take in ((compacted, adjacent.take_before), (revision, adjacent.take)):
+        for scan_revision, take in (
+            (compacted, adjacent.add_compacted_keys),
+            (revision, adjacent.take),
+        ):
             progress = ScanProgress(revisions=[scan_revision])
             async with (
                 reading_cluster(
@@ -525,8 +528,8 @@ class _HurriedStore(_Store):
         steps.
         """
         values = adjacent.sizes(deleted_keys)
-        densest = adjacent.densest(deleted_keys)
+        densest = adjacent.peak_copied_bytes(deleted_keys)
         # etcd compacts in the order of the file and reuses the freed pages, so the copies of values far apart
-        # do not add up. `densest` is the most bytes that are copied before pages are reused.
+        # do not add up. `peak_copied_bytes` is the most bytes that are copied before pages are reused.
         is_spread = 0 < densest < copied_by_compaction(values, math.inf)
         return ValueSizes.from_size_counts([(densest, 1)]) if is_spread else values

@@ -54,7 +54,7 @@ from etcdmaint.rollout.published_policy import (
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.rollout.selected import Selected
 from etcdmaint.rollout.servers.fleet import Fleet, read_fleet
-from etcdmaint.storage.room.quota_usage import measured_usage
+from etcdmaint.storage.room.quota_usage import quota_usage_of_all_members
 from etcdmaint.storage.scan import ScanProgress
 
 if TYPE_CHECKING:
@@ -191,7 +191,9 @@ class ControlPlane:
         """Raise ClickException unless the uncompressed values are known to fit. `force` only warns."""
         try:
             async with await self.connection.open() as cluster:
-                usage = await measured_usage(cluster, self.connection.target.quota_bytes)
+                usage = await quota_usage_of_all_members(
+                    cluster, self.connection.target.quota_bytes
+                )
         except ClusterNotHealthy as error:
             fault = f"it is not known whether the uncompressed values fit: {error}"
         else:

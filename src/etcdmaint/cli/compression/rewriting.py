@@ -168,7 +168,7 @@ async def find_values(
 
 
 def _progress_of(found: RewritePass, total: int) -> str:
-    waiting = found.progress.waiting
+    waiting = found.progress.waiting_for
     return (
         f"{found.report.written} of {total} values written{waiting and '; waiting for '}{waiting}"
     )

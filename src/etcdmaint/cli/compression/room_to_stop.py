@@ -21,11 +21,11 @@ async def require_room(cluster: ClusterClient, quota: int | None, count: FrameCo
     `quota` is for members that do not report theirs.
     """
     from etcdmaint.health.room.fit import keeps_headroom
-    from etcdmaint.storage.room.quota_usage import measured_usage
+    from etcdmaint.storage.room.quota_usage import quota_usage_of_all_members
 
     if not count.growth:
         return
-    usage = await measured_usage(cluster, quota)
+    usage = await quota_usage_of_all_members(cluster, quota)
     if not keeps_headroom(usage, count.file_growth):
         raise click.ClickException(
             f"a member of etcd would then use {usage.share(count.file_growth):.0%} of its quota, so the "

@@ -30,7 +30,7 @@ from etcdmaint.purge.deletion.purged_etcd import has_nospace
 from etcdmaint.purge.outline import is_custom
 from etcdmaint.purge.safety.admission import deletion_hooks
 from etcdmaint.purge.safety.deletable import EVENTS, skipped_in_etcd
-from etcdmaint.storage.prefixes import detect, nested
+from etcdmaint.storage.prefixes import detect_keyspace, nested_keyspaces
 
 _KINDS: Final = {
     "configmaps": "ConfigMap",
@@ -143,9 +143,13 @@ async def _require_one_tenant(etcd: ClusterReading, keyspace: Keyspace) -> None:
     prefix.
     """
     member, _ = await ask_any_voter(etcd.cluster, lambda each: each.range(b"\0", serializable=True))
-    detected = await detect(member, keyspace)
+    detected = await detect_keyspace(member, keyspace)
     # Each has a `root`, the prefix of one Kubernetes cluster (a *tenant*) that may share this etcd.
-    prefixes = [detected, *detected.tenants, *[each async for each in nested(member, [detected])]]
+    prefixes = [
+        detected,
+        *detected.tenants,
+        *[each async for each in nested_keyspaces(member, [detected])],
+    ]
     if others := sorted({each.root for each in prefixes} - {keyspace.root}):
         raise InvalidInput(
             "--storage-prefix",

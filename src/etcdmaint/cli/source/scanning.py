@@ -93,13 +93,13 @@ class Scope:
     def spans(self) -> tuple[Span, ...]:
         """The keys to read."""
         from etcdmaint.etcd.types import prefix_end
-        from etcdmaint.storage.scan import EVERYTHING, spans_of
+        from etcdmaint.storage.scan import ALL_KEYS, merge_ranges
 
         prefixes = [
             each if isinstance(each, bytes) else self.keyspace.prefix(*each)
             for each in self.resources
         ]
-        return spans_of([(each, prefix_end(each)) for each in prefixes]) or (EVERYTHING,)
+        return merge_ranges([(each, prefix_end(each)) for each in prefixes]) or (ALL_KEYS,)
 
     @property
     def below_prefix(self) -> Scope:
@@ -224,9 +224,9 @@ class ClusterReading:
         self, progress: ScanProgress, group_of: Callable[[KeyValue], Group], keep: int
     ) -> RevisionHistory:
         """Count old revisions, and `keep` keys that have the most. Raises EtcdmaintError."""
-        from etcdmaint.storage.history import compare
+        from etcdmaint.storage.history import estimate_history
 
-        return await compare(self.scanner, progress, group_of, keep=keep)
+        return await estimate_history(self.scanner, progress, group_of, keep=keep)
 
     async def origin(self) -> Origin:
         """Return the member that was read, and its sizes. Call it after `feed`."""
@@ -311,13 +311,13 @@ async def reading_cluster(
     """Open the cluster and the KMS plugins for a scan, and close the cluster at the end."""
     from etcdmaint.defrag.locking.lock import ClusterLockObserver
     from etcdmaint.storage.scan import Scanner
-    from etcdmaint.storage.source import ClusterSource
+    from etcdmaint.storage.source import ReaderSource
 
     async with await connection.open() as cluster:
         if scope.chain is not None:
             await scope.chain.connect()
         timeout = max(connection.command_timeout, 5.0)
-        source = ClusterSource(
+        source = ReaderSource(
             cluster, timeout=timeout, serializable=serializable, keys_only=keys_only
         )
         scanner = Scanner(
@@ -348,10 +348,10 @@ def watched(progress: ScanProgress, what: str = "") -> AbstractAsyncContextManag
 
     def line() -> str:
         seconds = time.monotonic() - begun
-        total = "" if progress.expected is None else f" of about {progress.expected}"
+        total = "" if progress.expected_keys is None else f" of about {progress.expected_keys}"
         text = f"{what}{progress.keys}{total} keys, {format_size(progress.bytes)}"
-        if progress.waiting:
-            return f"{text}; waiting for {progress.waiting}"
+        if progress.waiting_for:
+            return f"{text}; waiting for {progress.waiting_for}"
         return f"{text}, {format_size(int(progress.bytes / seconds))}/s"
 
     return console.ProgressLine(line).shown()

@@ -9,7 +9,7 @@ from typing import Any
 from etcdmaint.compression.resources import key_stem
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import NOT_TEXT, read_whole
-from etcdmaint.storage.groups import By, Group, ValueCount
+from etcdmaint.storage.groups import Group, GroupBy, ValueCount
 
 _MAX_REPORT_BYTES = 64 << 20
 
@@ -47,7 +47,7 @@ def _group_and_size(row: dict[str, Any]) -> tuple[Group, int]:
     return Group(*names), int(row["bytes"])
 
 
-def read_earlier(path: Path, by: By) -> dict[Group, int]:
+def read_earlier(path: Path, by: GroupBy) -> dict[Group, int]:
     """Read the bytes of each group from an earlier scan's JSON. Raises InvalidInput."""
     data = read_whole(path, field="--since", max_bytes=_MAX_REPORT_BYTES, name=str(path))
     try:
@@ -55,13 +55,13 @@ def read_earlier(path: Path, by: By) -> dict[Group, int]:
         if "groups" not in document and "member" in document:
             # The first release counted by resource only.
             groups = [row | {"namespace": "", "owner": ""} for row in document["resources"]]
-            document = {"by": By.RESOURCE, "groups": groups, "resources": groups}
+            document = {"by": GroupBy.RESOURCE, "groups": groups, "resources": groups}
         rows = dict(map(_group_and_size, document["groups"]))
         if "member" not in document:
             # Only 0.2.0 and later write both `groups` and `member`.
             resources = document.get("resources", ())
             rows = _top_level(rows, {row["resource"] for row in resources if not row["known"]})
-        earlier = By(document["by"])
+        earlier = GroupBy(document["by"])
     except UnicodeDecodeError:
         raise InvalidInput("--since", f"{path} {NOT_TEXT}") from None
     except (ValueError, TypeError, LookupError, RecursionError):

@@ -1,7 +1,7 @@
 """Builds the result of `storage scan`, and prints it: as tables for people, or as JSON or YAML.
 
 A value's *form* is how it is stored: its format or compression, and its encryption. A row of the statistics is
-`located` if its keys belong to a Kubernetes resource; the report calls that `known`. A report without a
+`is_kubernetes_resource` if its keys belong to a Kubernetes resource; the report calls that `known`. A report without a
 `cluster_id` is of a file, and not of a running member.
 """
 
@@ -19,7 +19,7 @@ from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace, printable
 from etcdmaint.compression.stored_value import StorageForm, ValueContent
 from etcdmaint.quantities import format_count, format_size
 from etcdmaint.storage.account import FREE, UNEXPLAINED, describe, divide, may_hold_leases
-from etcdmaint.storage.groups import By, Group, Heaviest, ValueCount
+from etcdmaint.storage.groups import BoundedCounts, Group, GroupBy, ValueCount
 from etcdmaint.storage.history import RevisionHistory
 from etcdmaint.storage.scan import ScanProgress
 from etcdmaint.storage.statistics import (
@@ -27,13 +27,13 @@ from etcdmaint.storage.statistics import (
     ResourceStatistics,
     StorageStatistics,
 )
-from etcdmaint.storage.value_faults import Fault, fault_of
+from etcdmaint.storage.value_faults import ValueFault, fault_of
 
 _FAULTS = {
-    Fault.DAMAGED: "damaged",
-    Fault.NEWER: "in the format of a newer release",
-    Fault.WRONG_KEY: "not decrypted by the key that they name",
-    Fault.NO_KEY: "without a key in --encryption-config",
+    ValueFault.DAMAGED: "damaged",
+    ValueFault.NEWER: "in the format of a newer release",
+    ValueFault.WRONG_KEY: "not decrypted by the key that they name",
+    ValueFault.NO_KEY: "without a key in --encryption-config",
 }
 _MAX_KEY_NAMES = 5
 # How much --redact shows of a key that belongs to no resource.
@@ -145,7 +145,7 @@ class ScanReport(console.CommandResult):
     db_size: int | None
     db_size_in_use: int | None
     resources: list[ScannedResource]
-    by: By
+    by: GroupBy
     groups: list[ScannedGroup]
     damaged: list[ScannedKey]
     near_limit: list[ScannedKey]
@@ -164,7 +164,7 @@ class ScanReport(console.CommandResult):
     def tell(self, *, wide: bool) -> None:
         """Print the tables. `wide` adds each key's revision and lease."""
         compared = any(row.grown_bytes is not None for row in self.groups)
-        if self.by is By.RESOURCE and not (self.history or compared):
+        if self.by is GroupBy.RESOURCE and not (self.history or compared):
             self._print_resources()
         else:
             self._print_groups(compared=compared)
@@ -220,9 +220,9 @@ class ScanReport(console.CommandResult):
 
     def _print_groups(self, *, compared: bool) -> None:
         columns = ["resource"]
-        if self.by is not By.RESOURCE:
+        if self.by is not GroupBy.RESOURCE:
             columns = ["namespace", *columns]
-        if self.by in (By.OWNER, By.WRITER):
+        if self.by in (GroupBy.OWNER, GroupBy.WRITER):
             columns.append("owner")
         columns += ["values", "bytes"]
         if self.history:
@@ -272,7 +272,7 @@ class ScanReport(console.CommandResult):
         """Say which values the exit code stands for; "" for 0, and for a damaged file, which has its note."""
         if self.fault or self.exit_code == ExitCode.DONE:
             return ""
-        numbers = Counter[Fault | None]()
+        numbers = Counter[ValueFault | None]()
         key_names = set[str]()
         for row in self.resources:
             for each in row.forms:
@@ -282,7 +282,7 @@ class ScanReport(console.CommandResult):
                     form, is_object=row.known, with_keys=self.kms_calls is not None
                 )
                 numbers[value_fault] += each.values
-                if value_fault in (Fault.NO_KEY, Fault.WRONG_KEY):
+                if value_fault in (ValueFault.NO_KEY, ValueFault.WRONG_KEY):
                     key_names.add(printable_text(f"{each.provider} {each.key_name}".encode()))
         counts = ", ".join(
             f"{numbers[value_fault]} {words}"
@@ -302,8 +302,8 @@ class Scanned:
 
     progress: ScanProgress
     statistics: StorageStatistics
-    by: By
-    groups: Heaviest[Group]
+    by: GroupBy
+    groups: BoundedCounts[Group]
     past: RevisionHistory | None
     since: dict[Group, int] | None
 
@@ -312,11 +312,11 @@ class Scanned:
 
         `redact` cuts the name of a key that belongs to no resource.
         """
-        unknown = {row.name for row in self.statistics if not row.located}
+        unknown = {row.name for row in self.statistics if not row.is_kubernetes_resource}
         # By group: `live` counts the current values, `old` their old revisions, and `earlier_bytes` has the
         # sizes in the earlier scan.
         live = dict(self.groups.counts)
-        if self.by is By.RESOURCE:
+        if self.by is GroupBy.RESOURCE:
             live = {Group(row.name): row.total for row in self.statistics}
         old = self.past.groups.counts if self.past else {}
         earlier_bytes = self.since or {}
@@ -413,11 +413,11 @@ async def build_report(
         newer=keys(statistics.newer),
         near_limit=keys(statistics.near_limit),
         largest=keys(statistics.largest),
-        most_written=keys(statistics.busiest),
+        most_written=keys(statistics.most_written),
         history=_describe_history(past) if past else "",
         most_old_revisions=[
             OldRevisions(name(key), number, size)
-            for number, key, size in (past.busiest if past else ())
+            for number, key, size in (past.most_old_revisions if past else ())
         ],
         exit_code=ExitCode.CORRUPT
         if origin.fault
@@ -468,8 +468,8 @@ def told_apart(rows: Sequence[ScannedResource]) -> list[ScannedResource]:
 def resource_of(row: ResourceStatistics, *, redact: bool) -> ScannedResource:
     """Build the row of a resource; `redact` cuts the name of a key that belongs to no resource."""
     return ScannedResource(
-        resource=row.name if row.located or not redact else _cut(row.name),
-        known=row.located,
+        resource=row.name if row.is_kubernetes_resource or not redact else _cut(row.name),
+        known=row.is_kubernetes_resource,
         values=row.total.values,
         bytes=row.total.bytes,
         writes=row.writes,
@@ -503,7 +503,9 @@ def _exit_code(statistics: StorageStatistics, *, with_keys: bool) -> int:
     contents = {form.content for row in statistics for form in row.forms}
     # A key of Kubernetes must have an object, so there an unrecognized or empty value is damage.
     has_damaged_object = any(
-        row.located and row.of(ValueContent.OPAQUE, ValueContent.EMPTY) for row in statistics
+        row.is_kubernetes_resource
+        and row.count_with_content(ValueContent.OPAQUE, ValueContent.EMPTY)
+        for row in statistics
     )
     if has_damaged_object or contents & {
         ValueContent.CHECKSUM,

@@ -13,7 +13,7 @@ from etcdmaint.diagnosis.analysis.snapshots import members_with_snapshot
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.model.growth import NOISE_BYTES
 from etcdmaint.diagnosis.model.pace import file_bytes_of
-from etcdmaint.storage.writes.activity import Activity
+from etcdmaint.storage.writes.activity import WriteActivity
 
 # A commit copies the last pages of the file, so a few large writes can grow the size in use severalfold.
 _MAX_GROWTH_BY_COPIES = 10
@@ -30,7 +30,7 @@ class MeasuredWrites:
     """The growth of the size in use. It includes what no watch shows, such as leases."""
 
 
-def without_minor_writers(facts: Facts, watch: Activity, measured: MeasuredWrites) -> Facts:
+def without_minor_writers(facts: Facts, watch: WriteActivity, measured: MeasuredWrites) -> Facts:
     """Return the facts without the writers in `growing`, if they explain little of what was measured."""
     rate = _unexplained_rate(facts, watch, measured) if facts.growing else 0.0
     if not rate:
@@ -39,7 +39,7 @@ def without_minor_writers(facts: Facts, watch: Activity, measured: MeasuredWrite
     return replace(facts, growing=(), unexplained_rate=rate, pace=pace)
 
 
-def _unexplained_rate(facts: Facts, watch: Activity, measured: MeasuredWrites) -> float:
+def _unexplained_rate(facts: Facts, watch: WriteActivity, measured: MeasuredWrites) -> float:
     """Return the measured bytes a second if the watch explains little of them, else 0.
 
     The watch must explain half of the bytes that etcd counts as put, and a tenth of the growth of the size in
@@ -54,7 +54,7 @@ def _unexplained_rate(facts: Facts, watch: Activity, measured: MeasuredWrites) -
     seen_bytes = sum(each.bytes for each in watch.groups.values())
     in_file = watched * file_bytes_of(watch) / max(seen_bytes, 1)
     # Without the count of puts, only the size in use can show what the skipped revisions held.
-    is_only_measure = measured.put is None and watch.share < 1
+    is_only_measure = measured.put is None and watch.share_seen < 1
     explainable_bytes = in_file * (2 if is_only_measure else _MAX_GROWTH_BY_COPIES)
     return (
         measured.in_use / measured.seconds
@@ -63,11 +63,11 @@ def _unexplained_rate(facts: Facts, watch: Activity, measured: MeasuredWrites) -
     )
 
 
-def what_was_missed(facts: Facts, watch: Activity) -> list[str]:
+def what_was_missed(facts: Facts, watch: WriteActivity) -> list[str]:
     """Return the line for `Facts.unknown` if the watch has seen only a part, else no line."""
     sentences = []
-    if watch.share < 1:
-        percent = math.floor(100 * watch.share)
+    if watch.share_seen < 1:
+        percent = math.floor(100 * watch.share_seen)
         sentences.append(f"{percent}% of the writes were seen, so the figures are estimates.")
     if facts.unexplained_rate:
         sentences.append("The writes that were seen explain little of the growth.")

@@ -37,7 +37,7 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE, is_well_below_quota
 from etcdmaint.storage.account import FREE, LIVE, OLD, UNEXPLAINED, divide
 from etcdmaint.storage.footprint import ByteRange
-from etcdmaint.storage.value_faults import REQUEST_LIMIT
+from etcdmaint.storage.value_faults import REQUEST_LIMIT_BYTES
 
 SLACK = "unused space in pages"
 # The bytes in use that another member does not need for the same data.
@@ -158,7 +158,7 @@ class SpaceAnalysis:
         """The range of bytes that live data takes after a defragmentation, at most the size in use."""
         live = self.facts.live or 0
         sizes = self.facts.live_range or (live, live, live)
-        return ByteRange(*sizes).within(self.member.db_size_in_use or 0)
+        return ByteRange(*sizes).capped_at(self.member.db_size_in_use or 0)
 
     @property
     def non_key_bytes(self) -> int:
@@ -213,7 +213,7 @@ class SpaceAnalysis:
         facts = self.facts
         # `never_compacted` is the number of revisions then. Even at the largest size of a request, too few
         # could not explain these bytes.
-        are_enough_revisions = facts.never_compacted * REQUEST_LIMIT > self.parts[UNEXPLAINED]
+        are_enough_revisions = facts.never_compacted * REQUEST_LIMIT_BYTES > self.parts[UNEXPLAINED]
         may_have_history = bool(facts.old) or facts.old_is_partial
         return self.is_counted and may_have_history and are_enough_revisions and not facts.file
 

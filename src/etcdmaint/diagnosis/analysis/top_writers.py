@@ -13,14 +13,14 @@ from typing import Final
 from etcdmaint.diagnosis.facts import Evidence
 from etcdmaint.diagnosis.model.ties import ActivityWithTies
 from etcdmaint.storage.groups import Group
-from etcdmaint.storage.writes.activity import DELETED, Activity, GroupWrites, common_name
+from etcdmaint.storage.writes.activity import DELETED, GroupWrites, WriteActivity, common_name
 
 MAX_ROWS: Final = 3
 """How many groups are named for one cause."""
 _MANY: Final = "(many writers)"
 
 
-def top_by_writes(activity: Activity) -> tuple[Evidence, ...]:
+def top_by_writes(activity: WriteActivity) -> tuple[Evidence, ...]:
     """Return the groups with the most writes, each with its percentage of all writes."""
     groups = _merge_small_groups(activity.groups)
     total = max(sum(count.writes for count in groups.values()), 1)
@@ -31,7 +31,7 @@ def top_by_writes(activity: Activity) -> tuple[Evidence, ...]:
     )
 
 
-def top_by_bytes(activity: Activity, size: int | None = None) -> tuple[Evidence, ...]:
+def top_by_bytes(activity: WriteActivity, size: int | None = None) -> tuple[Evidence, ...]:
     """Return the groups that have written the most bytes, each with its percentage of all bytes.
 
     With a `size`, each row also gets that share of it in `bytes`: 30 % of 1 GB are 300 MB. Many small
@@ -57,7 +57,7 @@ def significant(rows: Iterable[Evidence]) -> tuple[Evidence, ...]:
     return tuple(row for index, row in enumerate(rows) if index == 0 or row.percent >= 5)
 
 
-def _row(activity: Activity, group: Group, count: GroupWrites, percent: int) -> Evidence:
+def _row(activity: WriteActivity, group: Group, count: GroupWrites, percent: int) -> Evidence:
     """Describe a group. If the activity has kept samples of the values, add what those show."""
     row = Evidence(
         resource=group.resource,

@@ -26,7 +26,7 @@ from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.room.disk import QUOTA_OVERRUN_BYTES, Disk, format_files
 from etcdmaint.health.room.fit import max_copied_for_one_revision
 from etcdmaint.quantities import format_size
-from etcdmaint.storage.value_faults import REQUEST_LIMIT
+from etcdmaint.storage.value_faults import REQUEST_LIMIT_BYTES
 
 _Volumes = list[tuple[MemberReport, Disk]]
 _COPYING = (Verb.COMPACT, Verb.DEFRAG, Verb.RESCUE)
@@ -259,7 +259,7 @@ def _max_copy_bytes(facts: Facts, disk: Disk) -> int:
     if facts.live_range and not facts.estimated and backup_state(disk.metrics) is BackupState.NO:
         # The page at which a batch of deletions ends is copied with the old values that are still on it.
         live = facts.live_range.most + sum(facts.other.values())
-        copied = min(copied, live + max_copied_for_one_revision(REQUEST_LIMIT))
+        copied = min(copied, live + max_copied_for_one_revision(REQUEST_LIMIT_BYTES))
     return disk.space_for_copy(copied)
 
 

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from etcdmaint.compression.resources import printable_text
 from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
 from etcdmaint.quantities import format_count, format_size
-from etcdmaint.storage.value_faults import REQUEST_LIMIT, Fault, FaultGroup, FaultyValues
+from etcdmaint.storage.value_faults import REQUEST_LIMIT_BYTES, FaultGroup, FaultyValues, ValueFault
 
 _Groups = Mapping[FaultGroup, FaultyValues]
 
@@ -28,8 +28,8 @@ _SHRINK = Step(
     "Have its writer store less, or split it."
 )
 # The state, what is said of one value and of several, the consequence, and the steps.
-_FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
-    Fault.NO_KEY: (
+_FINDINGS: dict[ValueFault, tuple[State, str, str, str, tuple[Step, ...]]] = {
+    ValueFault.NO_KEY: (
         State.AT_RISK,
         "cannot be decrypted: --encryption-config lacks its key",
         "cannot be decrypted: --encryption-config lacks their key",
@@ -43,7 +43,7 @@ _FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
             ),
         ),
     ),
-    Fault.WRONG_KEY: (
+    ValueFault.WRONG_KEY: (
         State.AT_RISK,
         "cannot be decrypted with the key that it names",
         "cannot be decrypted with the key that they name",
@@ -57,7 +57,7 @@ _FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
             ),
         ),
     ),
-    Fault.NO_IDENTITY: (
+    ValueFault.NO_IDENTITY: (
         State.AT_RISK,
         "is not encrypted, and --encryption-config has no identity provider to read it",
         "are not encrypted, and --encryption-config has no identity provider to read them",
@@ -67,7 +67,7 @@ _FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
             Step("Add `identity: {}` as the last provider, and restart the API servers."),
         ),
     ),
-    Fault.DAMAGED: (
+    ValueFault.DAMAGED: (
         State.AT_RISK,
         "is damaged",
         "are damaged",
@@ -80,28 +80,28 @@ _FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
             ),
         ),
     ),
-    Fault.NEWER: (
+    ValueFault.NEWER: (
         State.AT_RISK,
         "is compressed in a format that this etcdmaint does not know",
         "are compressed in a format that this etcdmaint does not know",
         "Only the release that wrote this format, or a later one, reads it.",
         (Step("Do not delete these objects. Check them with a newer etcdmaint."),),
     ),
-    Fault.PAST_REQUEST_LIMIT: (
+    ValueFault.PAST_REQUEST_LIMIT: (
         State.AT_RISK,
         "is above 1.5Mi, etcd's default limit for a request",
         "are above 1.5Mi, etcd's default limit for a request",
         "Updates fail with `request is too large` unless every member has a larger --max-request-bytes.",
         (_SHRINK,),
     ),
-    Fault.NEAR_REQUEST_LIMIT: (
+    ValueFault.NEAR_REQUEST_LIMIT: (
         State.WORKS,
         "is near 1.5Mi, etcd's default limit for a request",
         "are near 1.5Mi, etcd's default limit for a request",
         "An update that passes it fails with `request is too large`.",
         (_SHRINK,),
     ),
-    Fault.NEAR_DATA_LIMIT: (
+    ValueFault.NEAR_DATA_LIMIT: (
         State.WORKS,
         "is near 1Mi, the limit of Kubernetes for the data of a Secret or ConfigMap",
         "are near 1Mi, the limit of Kubernetes for the data of a Secret or ConfigMap",
@@ -119,7 +119,7 @@ def faulty(facts: Facts) -> Iterator[Finding]:
         number = sum(each.values for each in groups.values())
         largest = sorted((row for each in groups.values() for row in each.largest), reverse=True)
         # Within a tenth of the limit, the next update may fail.
-        if fault is Fault.NEAR_REQUEST_LIMIT and 10 * largest[0][0] > 9 * REQUEST_LIMIT:
+        if fault is ValueFault.NEAR_REQUEST_LIMIT and 10 * largest[0][0] > 9 * REQUEST_LIMIT_BYTES:
             state = State.AT_RISK
         keys = [f"{printable_text(key)} ({format_size(size)})" for size, key in largest]
         forms = [
@@ -157,7 +157,11 @@ def _rewrite(facts: Facts) -> Step:
     )
 
 
-_LAST_STEP = {Fault.DAMAGED: _remove_key, Fault.NO_KEY: _rewrite, Fault.NO_IDENTITY: _rewrite}
+_LAST_STEP = {
+    ValueFault.DAMAGED: _remove_key,
+    ValueFault.NO_KEY: _rewrite,
+    ValueFault.NO_IDENTITY: _rewrite,
+}
 
 
 def not_examined(facts: Facts) -> Iterator[str]:
@@ -166,7 +170,7 @@ def not_examined(facts: Facts) -> Iterator[str]:
         yield (
             "Whether any value outside the sample is damaged or near a limit: `storage scan` reads all."
         )
-    if groups := _groups_with(facts, Fault.NOT_DECRYPTED):
+    if groups := _groups_with(facts, ValueFault.NOT_DECRYPTED):
         number = sum(each.values for each in groups.values())
         keys = {f"{group.form.provider} {group.form.key_name}" for group in groups if group.form}
         how = "give --encryption-config"
@@ -176,7 +180,7 @@ def not_examined(facts: Facts) -> Iterator[str]:
         yield f"Whether {_counted(facts, number)} encrypted by {names} can be read: {how}."
 
 
-def _groups_with(facts: Facts, fault: Fault) -> _Groups:
+def _groups_with(facts: Facts, fault: ValueFault) -> _Groups:
     """Return the groups of values that have this fault, those with the most values first."""
     groups = (each for each in facts.value_faults.items() if each[0].fault is fault)
     return dict(sorted(groups, key=lambda each: -each[1].values))

@@ -184,7 +184,7 @@ class ContentsReader:
             return _with_inventory(facts, inventory)
         with suppress(EtcdmaintError):
             if inventory.keep_partial():
-                least, _, most = map(format_size, inventory.live_size.within(self.in_use))
+                least, _, most = map(format_size, inventory.live_size.capped_at(self.in_use))
                 self.unknown.append(
                     f"Exactly w{errors[0][1:]} By what was read until then, live data takes {least} to {most}."
                 )

@@ -29,8 +29,8 @@ from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.groups import Group
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.estimate import ResourceSample
-from etcdmaint.storage.usage import Usage, size_of
-from etcdmaint.storage.writes.activity import Activity, GroupWrites, Writes
+from etcdmaint.storage.usage import SpaceByOwner, entry_file_bytes
+from etcdmaint.storage.writes.activity import GroupWrites, WriteActivity, Writes
 
 
 def of_summary(report: ClusterSummary) -> Facts:
@@ -54,7 +54,7 @@ def of_summary(report: ClusterSummary) -> Facts:
 
 def with_live(
     facts: Facts,
-    live: Usage,
+    live: SpaceByOwner,
     samples: Sequence[ResourceSample],
     size: ByteRange | None,
     *,
@@ -113,13 +113,13 @@ def with_live(
     )
 
 
-def with_writers(facts: Facts, now: Activity) -> Facts:
+def with_writers(facts: Facts, now: WriteActivity) -> Facts:
     """Return `facts` with the current write rates and top writers, from `now`, a watch of the writes."""
     return replace(
         facts,
         writers=top_by_writes(now),
         # New objects are less than half of the written bytes. The rest replaces values, and becomes history.
-        rewriting=2 * now.scale * now.grown < now.bytes_per_second,
+        rewriting=2 * now.count_to_rate_factor * now.net_new_bytes < now.bytes_per_second,
         growing=top_by_bytes(now),
         writes_per_second=now.writes_per_second,
         bytes_per_second=now.bytes_per_second,
@@ -146,7 +146,7 @@ def of_old(
             last_values[entry.key] = history.sample(entry, weight), is_of_deletion(entry)
         group, is_deleted_value = last_values[entry.key]
         count = history.groups.setdefault(group, GroupWrites())
-        entry_bytes = round(size_of(entry) * weight)
+        entry_bytes = round(entry_file_bytes(entry) * weight)
         deleted_bytes[group] += entry_bytes * is_deleted_value
         for each in (count, count.keys.setdefault(entry.key, Writes())):
             each.writes += weight
@@ -174,15 +174,17 @@ def _row_of_sample(sample: ResourceSample, live_bytes: int) -> Evidence:
     the same rule.
     """
     group = sample.group if sample.share > 0.5 else sample.group._replace(by="")
-    # The bytes in the main namespace. If they are not known, go by its share of the objects (`in_group`).
-    namespace_bytes = sample.group_bytes or sample.bytes * sample.in_group // sample.values
+    # The bytes in the main namespace. If they are not known, go by its share of the objects (`values_in_namespace`).
+    namespace_bytes = (
+        sample.namespace_bytes or sample.bytes * sample.values_in_namespace // sample.values
+    )
     in_one_namespace = namespace_bytes * 2 > sample.bytes
     size = namespace_bytes if in_one_namespace else sample.bytes
     return Evidence(
         resource=group.resource,
         namespace=group.namespace if in_one_namespace else "",
         writer=group.by,
-        objects=sample.in_group if in_one_namespace else sample.values,
+        objects=sample.values_in_namespace if in_one_namespace else sample.values,
         bytes=size,
         percent=100 * size // max(live_bytes, 1),
     )

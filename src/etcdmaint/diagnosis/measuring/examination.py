@@ -65,8 +65,8 @@ from etcdmaint.health.survey import Scrape, Survey, scrape
 from etcdmaint.health.timed_reads import READ_INTERVAL_SECONDS, time_member, time_reads
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.source import ClusterSource, choose
-from etcdmaint.storage.writes.activity import Activity, follow
+from etcdmaint.storage.source import ReaderSource, choose
+from etcdmaint.storage.writes.activity import WriteActivity, follow
 from etcdmaint.task_group import TaskGroup
 
 # An overloaded member is slow to give the metrics that show it.
@@ -82,7 +82,7 @@ _CONNECTION_CRD = Location(
 )
 
 
-class _OneMember(ClusterSource):
+class _OneMember(ReaderSource):
     """Always reads from the same member, so that no time of a short watch goes into choosing one."""
 
     def __init__(self, cluster: ClusterClient, client: MemberClient) -> None:
@@ -328,7 +328,7 @@ class Examination:
     def _best_effort(self, what: str, seconds: float) -> AbstractAsyncContextManager[None]:
         return best_effort(self._unknown, what, seconds)
 
-    async def _watch_writes(self, facts: Facts, member_id: int) -> Activity:
+    async def _watch_writes(self, facts: Facts, member_id: int) -> WriteActivity:
         """Watch the writes for `watching_seconds`. A failure is listed as unknown, and the rest is kept."""
         activity = TurnoverActivity(SystemClock(), self.object_reader)
         try:

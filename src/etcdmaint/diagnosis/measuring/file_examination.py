@@ -43,7 +43,7 @@ from etcdmaint.quantities import format_count
 from etcdmaint.storage.account import parts_of_buckets
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.usage import Usage, size_of
+from etcdmaint.storage.usage import SpaceByOwner, entry_file_bytes
 
 # How a compressed value begins. "k8s" is included, so that a value that damage has zeroed does not count.
 _FRAME = b"\x00k8s"
@@ -59,7 +59,7 @@ def facts_of_file(
 ) -> Facts:
     """Read a file whole, with every bucket. `by_namespace` fills `Facts.stored`. Raises InvalidInput."""
     keyspace = object_reader.keyspace
-    live_usage = Usage(object_reader)
+    live_usage = SpaceByOwner(object_reader)
     footprint = Footprint()
     old_writes = ActivityWithTies(SystemClock(), object_reader)
     old_bytes = 0
@@ -73,7 +73,7 @@ def facts_of_file(
                 frames[resource_display_name(*resource)] += 1
         footprint.add_in_order(revisions.current)
         old_writes.add(revisions.old)
-        old_bytes += sum(map(size_of, revisions.old))
+        old_bytes += sum(map(entry_file_bytes, revisions.old))
     in_use = file.bytes_in_use
     buckets = file.measure_other_buckets()
     live_size = footprint.estimate()

@@ -28,13 +28,13 @@ from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.purge.candidates.picks import ValueSample
 from etcdmaint.storage.footprint import ByteRange, Footprint
-from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.groups import GroupBy, Grouper
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.estimate import ResourceSample
 from etcdmaint.storage.sampling.live_sample import LiveSample, Sampling
 from etcdmaint.storage.sampling.parts import RangeSampler, SampledRange, add_resource, weighted
-from etcdmaint.storage.scan import EVERYTHING, Span
-from etcdmaint.storage.usage import Usage, file_bytes
+from etcdmaint.storage.scan import ALL_KEYS, Span
+from etcdmaint.storage.usage import SpaceByOwner, file_bytes
 from etcdmaint.storage.writes.watch_cost import present_revision
 
 READ_WHOLE_BYTES = 128 << 20
@@ -73,7 +73,7 @@ class Inventory:
         link: RequestPipeline,
         compacted: int,
     ) -> None:
-        self.live = Usage(object_reader)
+        self.live = SpaceByOwner(object_reader)
         self.live_size = Footprint().estimate()
         self.samples: list[ResourceSample] = []
         self.live_sample: LiveSample | None = None
@@ -111,7 +111,7 @@ class Inventory:
         """Measure the live data: read all of it if that is quick, else sample it. Needs no quorum."""
         if self._in_use <= READ_WHOLE_BYTES:
             footprint = Footprint()
-            chunks = RangeReader(self._client, low_memory=True).read(*EVERYTHING, 0)
+            chunks = RangeReader(self._client, low_memory=True).read(*ALL_KEYS, 0)
             with suppress(TimeoutError):
                 async with asyncio.timeout(_READ_SECONDS), aclosing(chunks):
                     async for chunk in chunks:
@@ -132,7 +132,7 @@ class Inventory:
 
     async def _count_namespace(self, index: int) -> None:
         """Have etcd count the keys in the main namespace of one sampled resource."""
-        self.samples[index] = await self.samples[index].counted(self._client)
+        self.samples[index] = await self.samples[index].with_exact_namespace_count(self._client)
         self._with_namespace_count.add(index)
 
     def keep_partial(self) -> bool:
@@ -155,7 +155,7 @@ class Inventory:
         self.samples = [
             each
             if index in self._with_namespace_count
-            else replace(each, in_group=0, group_bytes=0)
+            else replace(each, values_in_namespace=0, namespace_bytes=0)
             for index, each in enumerate(self.samples)
         ]
         # It suffices if all keys were counted, or if what was read explains over half of the size in use.
@@ -163,11 +163,11 @@ class Inventory:
 
     def _use_sample(self) -> None:
         """Replace all counts of live data by those that the sample gives."""
-        grouper = Grouper(self._object_reader, By.WRITER)
+        grouper = Grouper(self._object_reader, GroupBy.WRITER)
         footprint = Footprint()
         samples = (ResourceSample.of(grouper, *each) for each in self._sampling.resources.items())
         self.samples = sorted(samples, key=lambda each: -each.bytes)
-        self.live = Usage(self._object_reader)
+        self.live = SpaceByOwner(self._object_reader)
         self._live_keys = LiveKeys(self.samples)
         self.picks = ValueSample(self._in_use, self._object_reader)
         self.deletions = DeletionHistory(self._object_reader, self._compacted)
@@ -179,7 +179,7 @@ class Inventory:
     def _set_live_size(self, footprint: Footprint, sampled: Iterable[ResourceSample]) -> None:
         """Set `live_size` and `mixed`. The values of folders that the sample has missed may be of any size."""
         self.live_size = footprint.estimate()
-        mixed = self._sampling.mixed
+        mixed = self._sampling.ranges_with_mixed_folders
         self.mixed = any(each.span in mixed for each in sampled)
         if self.mixed:
             resources = self._sampling.resources
@@ -198,7 +198,7 @@ class Inventory:
         """
         if self._is_recounted:
             return
-        live = Usage(self._object_reader)
+        live = SpaceByOwner(self._object_reader)
         footprint = Footprint()
         remaining = list(self.samples)
         reader = RangeReader(self._client, low_memory=True)
@@ -206,7 +206,9 @@ class Inventory:
         deadline = clock() + _READ_SECONDS
         timed_out = False
         unread = list[ResourceSample]()
-        while not timed_out and (readable := [each for each in remaining if not each.is_crowded]):
+        while not timed_out and (
+            readable := [each for each in remaining if not each.has_too_many_keys_to_count]
+        ):
             remaining.remove(sample := readable[-1])
             keys_read = list[bytes]()
             chunks = reader.read(*sample.span, 0)
@@ -257,7 +259,7 @@ class Inventory:
         reader = await probed_reader(self._client, self._link, max_stall)
         random = Random(kept.head)  # noqa: S311  # an unchanged etcd gets the same draws
         history = KeyHistory(reader, kept, self.deletions, random)
-        grouper = Grouper(self._object_reader, By.WRITER)
+        grouper = Grouper(self._object_reader, GroupBy.WRITER)
         estimate = OldRevisionEstimate(self._live_keys, history, grouper, non_live_bytes)
         try:
             await estimate.run()
@@ -281,14 +283,14 @@ class Inventory:
             for prefix in self.deletions.prefixes():
                 is_crowded = any(each.span[0].startswith(prefix) for each in self._crowded)
                 if reader.may_pass_crowds or not is_crowded:
-                    span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
+                    span = (prefix, prefix_end(prefix)) if prefix else ALL_KEYS
                     before, _ = await reader.count(span, compacted)
                     after, _ = await reader.count(span, kept.head)
                     self.deletions.compare(prefix, before - after)
 
     @property
     def _crowded(self) -> list[ResourceSample]:
-        return [each for each in self.samples if each.is_crowded]
+        return [each for each in self.samples if each.has_too_many_keys_to_count]
 
     async def count_keys(self, prefix: bytes) -> int:
         """Count the live keys with a prefix, which lies within one resource."""
@@ -305,7 +307,7 @@ def _add_to_footprint(resource: ResourceSample, footprint: Footprint) -> Weighte
     return [row for part in resource.parts for row in weighted(part.read, part.count)]
 
 
-def _add_rest(resource: ResourceSample, keys_read: Sequence[bytes], live: Usage) -> Weighted:
+def _add_rest(resource: ResourceSample, keys_read: Sequence[bytes], live: SpaceByOwner) -> Weighted:
     """Extrapolate the values behind the first `keys_read` of a resource. Add them to `live`, and return them.
 
     etcd has counted the keys of the main namespace. The others may be in any namespace, and are given to none.
@@ -317,7 +319,7 @@ def _add_rest(resource: ResourceSample, keys_read: Sequence[bytes], live: Usage)
     outside = [entry for entry in resource.entries if not entry.key.startswith(prefix)]
     unread = max(resource.values - len(keys_read), 0)
     read_inside = sum(key.startswith(prefix) for key in keys_read)
-    unread_inside = min(max(resource.in_group - read_inside, 0), unread) if inside else 0
+    unread_inside = min(max(resource.values_in_namespace - read_inside, 0), unread) if inside else 0
     added: Weighted = []
     for entries, values, name in (
         (inside, unread_inside, ""),

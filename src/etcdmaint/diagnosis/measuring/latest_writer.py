@@ -18,8 +18,12 @@ from etcdmaint.diagnosis.model.ties import ActivityWithTies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.writes.activity import Activity
-from etcdmaint.storage.writes.latest_changes import MOST_BYTES, MOST_REVISIONS, latest_changes
+from etcdmaint.storage.writes.activity import WriteActivity
+from etcdmaint.storage.writes.latest_changes import (
+    MAX_CHANGE_BYTES,
+    MAX_CHANGE_REVISIONS,
+    latest_changes,
+)
 
 _SECONDS = 2.0
 _MIN_SHARE = 0.001
@@ -38,8 +42,10 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
     with suppress(EtcdmaintError, TimeoutError):
         async with asyncio.timeout(_SECONDS):
             history = await read_history(member)
-            if history.kept <= MOST_REVISIONS:
-                min_bytes = min(MOST_BYTES / 8, _MIN_SHARE * (await member.status()).db_size_in_use)
+            if history.kept <= MAX_CHANGE_REVISIONS:
+                min_bytes = min(
+                    MAX_CHANGE_BYTES / 8, _MIN_SHARE * (await member.status()).db_size_in_use
+                )
             async with aclosing(
                 latest_changes(member, history.revision, history.kept - 1)
             ) as windows:
@@ -61,7 +67,7 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
     )
 
 
-def _without_names(writer: str, activity: Activity) -> str:
+def _without_names(writer: str, activity: WriteActivity) -> str:
     """Return the writer's name without what may name a Secret.
 
     Owners (Kind/name) and External Secrets put a name after a slash. A written Secret's name becomes "*".
@@ -74,5 +80,5 @@ def _without_names(writer: str, activity: Activity) -> str:
     return writer
 
 
-def _written_bytes(activity: Activity) -> float:
+def _written_bytes(activity: WriteActivity) -> float:
     return sum(each.bytes for each in activity.groups.values())

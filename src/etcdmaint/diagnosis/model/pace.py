@@ -10,7 +10,7 @@ both ends of that range gets a deadline.
 
 A *round* is one scheduled compaction. kube-apiservers *elect* who makes it by writing the revision into the key
 compact_rev_key. So `report.history.key_version` counts their rounds, and `key_revision` is the latest one's
-revision. An `Activity` (`now`) is the watched writes, and its `scale` turns a count into a rate a second.
+revision. An `WriteActivity` (`now`) is the watched writes, and its `count_to_rate_factor` turns a count into a rate a second.
 
 `report.history.kept` is a number of revisions, while `Pace.kept` is the retention.
 """
@@ -30,7 +30,7 @@ from etcdmaint.health.compacted import STALLED_SECONDS
 from etcdmaint.health.room.filling import seconds_until_full
 from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.storage.usage import file_bytes
-from etcdmaint.storage.writes.activity import Activity
+from etcdmaint.storage.writes.activity import WriteActivity
 
 if TYPE_CHECKING:
     from etcdmaint.diagnosis.summary import ClusterSummary
@@ -162,7 +162,7 @@ class Pace:
         return f"{subject} grows by {rate}{', far more than usual' * self.burst}, and {self.kept.seen}."
 
 
-def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace | None:
+def pace_of(report: ClusterSummary, now: WriteActivity, signs: GrowthSigns) -> Pace | None:
     """Return how the member with the least room grows; None without a quota or a volume that limits it."""
     sizes = [
         (limit - each.db_size_in_use, each.db_size_in_use, each.reclaimable or 0)
@@ -183,7 +183,9 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
     # A compaction may have come between the survey and the count of old revisions.
     revisions = report.history.kept if report.history else 0
     # So also estimate history as the kept revisions, times the history that each watched write has left.
-    by_revisions = revisions * history_rate / max(now.scale * now.counted, 0.001)
+    by_revisions = (
+        revisions * history_rate / max(now.count_to_rate_factor * now.seen_revisions, 0.001)
+    )
     history_bytes = max(signs.old, min(by_revisions, in_use - signs.live))
     # The history and the free pages, in seconds of the present writes.
     history_seconds, free_seconds = (
@@ -193,7 +195,11 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
     start = signs.before.process_start_unix_time
     uptime = max(signs.at - start, 1) if start else math.inf
     # The present write rate, as a multiple of the mean since the member's start.
-    surge = now.scale * watched_bytes * uptime / put_bytes if put_bytes and start else 1.0
+    surge = (
+        now.count_to_rate_factor * watched_bytes * uptime / put_bytes
+        if put_bytes and start
+        else 1.0
+    )
     retention = _regular_retention(
         report, signs, history_seconds, free_seconds, surge=surge, watched=now.seconds
     )
@@ -222,35 +228,35 @@ def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace |
     )
 
 
-def file_bytes_of(now: Activity) -> float:
+def file_bytes_of(now: WriteActivity) -> float:
     """Return the bytes that the watched writes take in etcd's file."""
     groups = now.groups.values()
     return sum(each.writes * file_bytes(round(each.bytes / each.writes)) for each in groups)
 
 
-def _rates(now: Activity, signs: GrowthSigns, room: int) -> tuple[float, float, float, float]:
+def _rates(now: WriteActivity, signs: GrowthSigns, room: int) -> tuple[float, float, float, float]:
     """Return the watched bytes, and three rates in bytes a second: all writes, new keys and history.
 
     The rates are in bytes of etcd's file, which are more than those of the keys and values.
     """
     watched_bytes = sum(each.bytes for each in now.groups.values())
     bytes_in_file = file_bytes_of(now)
-    write_rate = now.scale * bytes_in_file
+    write_rate = now.count_to_rate_factor * bytes_in_file
     # The size in use includes what no watch shows, but also the copies that a commit has not released yet.
     if signs.in_use_growth > 2 * write_rate:
         write_rate = signs.in_use_growth
     # Without writes of keys, no compaction gives the growth back.
     live_rate = write_rate
     if watched_bytes:
-        grown = float(now.grown)
-        to_file_rate = now.scale * bytes_in_file / watched_bytes
+        grown = float(now.net_new_bytes)
+        to_file_rate = now.count_to_rate_factor * bytes_in_file / watched_bytes
         if isinstance(now, TurnoverActivity):
             # Keys with a lease count only if they would fill etcd within an hour, before Events expire.
             grown = now.lasting(leased=to_file_rate * now.lasting(leased=True) * HOUR > room)
         live_rate = to_file_rate * max(grown, 0)
     history_rate = max(round(write_rate - live_rate, 3), 0)
     is_enough_for_a_rate = (
-        now.counted >= _ENOUGH_WRITES
+        now.seen_revisions >= _ENOUGH_WRITES
         or max(watched_bytes, write_rate * now.seconds) >= _ENOUGH_BYTES
     )
     if not is_enough_for_a_rate and write_rate * HOUR < room:

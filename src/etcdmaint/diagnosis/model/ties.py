@@ -21,13 +21,13 @@ from etcdmaint.purge.outline import outline_of
 from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.groups import Group, metadata_of
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.writes.activity import Activity
+from etcdmaint.storage.writes.activity import WriteActivity
 
 # The gap between two parsed values grows by one every 32 values, so that a few hundred represent a million.
 _DENSITY = 32
 
 
-class ActivityWithTies(Activity):
+class ActivityWithTies(WriteActivity):
     """An Activity that also samples who else wrote in the same second as the writer of a group."""
 
     def __init__(self, clock: Clock, object_reader: ObjectReader) -> None:

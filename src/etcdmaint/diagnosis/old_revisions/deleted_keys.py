@@ -31,8 +31,8 @@ from etcdmaint.diagnosis.old_revisions.key_search import Found, KeyIndex, KeySea
 from etcdmaint.diagnosis.old_revisions.live_keys import LiveKeys
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.storage.sampling.estimate import CROWDED_KEYS, ResourceSample
-from etcdmaint.storage.scan import EVERYTHING, Span
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.scan import ALL_KEYS, Span
+from etcdmaint.storage.usage import entry_file_bytes
 
 # Folders are looked for at so many revisions. Further ones stay in the ranges between those found.
 _SURVEY_VISITS = 8
@@ -100,13 +100,15 @@ class DeletionSampler:
         # etcd counts a range by walking through its keys. So cut the largest resources out first, or each count
         # of a range that contains one would be slow.
         by_keys = sorted(self._index.live.sampled, key=lambda each: -each.values)
-        resources = by_keys[: max(_LARGE_RESOURCES, sum(each.is_crowded for each in by_keys))]
+        resources = by_keys[
+            : max(_LARGE_RESOURCES, sum(each.has_too_many_keys_to_count for each in by_keys))
+        ]
         await self._link.map_concurrently(self._add_resource, resources)
         large = sorted(each.span for each in resources)
-        edges = [EVERYTHING[0], *(edge for span in large for edge in span), EVERYTHING[1]]
+        edges = [ALL_KEYS[0], *(edge for span in large for edge in span), ALL_KEYS[1]]
         between = [span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]]
         await self._link.map_concurrently(
-            lambda span: self._divide(span, revisions), between if large else [EVERYTHING]
+            lambda span: self._divide(span, revisions), between if large else [ALL_KEYS]
         )
         self._ranges.sort(key=lambda each: each.span)
         await self._link.map_concurrently(
@@ -128,7 +130,7 @@ class DeletionSampler:
         # The part of the resource in which the latest revisions have deleted keys, or None.
         turnover = self._index.live.turnover_in(resource.span)
         spans = [turnover] if turnover else []
-        if resource.is_crowded and not self._history.reader.may_pass_crowds:
+        if resource.has_too_many_keys_to_count and not self._history.reader.may_pass_crowds:
             self.has_skipped_keys = True
             small = (span for span in spans if self._live_keys_in(span) <= CROWDED_KEYS // 2)
             self._ranges += map(self._new_folder, small)
@@ -194,7 +196,7 @@ class DeletionSampler:
         start, end = _folder_span(key, span)
         folder = self._new_folder((start, end))
         if entry := await self._history.reader.key(key, revision):
-            folder.largest_value = max(folder.largest_value, size_of(entry))
+            folder.largest_value = max(folder.largest_value, entry_file_bytes(entry))
         self._ranges.append(folder)
         sides = [(span[0], start)] if start > span[0] else []
         sides += [(end, span[1])] if end != span[1] else []
@@ -275,9 +277,9 @@ class DeletionSampler:
         drawn = self._weighted(key_range, candidates).draw(draws, self._history.random)
         followed = await self._link.map_concurrently(partial(self._follow, key_range), drawn)
         sample = [row for rows in followed for row in rows]
-        key_range.old_bytes += sum(size_of(entry) * number for entry, number in sample)
+        key_range.old_bytes += sum(entry_file_bytes(entry) * number for entry, number in sample)
         if sample and key_range.is_folder:
-            largest = max(size_of(entry) for entry, _ in sample)
+            largest = max(entry_file_bytes(entry) for entry, _ in sample)
             key_range.largest_value = max(key_range.largest_value, largest)
         return sample
 
@@ -383,4 +385,4 @@ def _folder_span(key: bytes, within: Span) -> Span:
     if not prefix:
         return within
     end = prefix_end(prefix)
-    return max(prefix, within[0]), end if within[1] == EVERYTHING[1] else min(end, within[1])
+    return max(prefix, within[0]), end if within[1] == ALL_KEYS[1] else min(end, within[1])

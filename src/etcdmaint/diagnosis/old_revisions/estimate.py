@@ -19,7 +19,7 @@ from etcdmaint.diagnosis.old_revisions.key_history import KeyHistory
 from etcdmaint.diagnosis.old_revisions.live_keys import LiveKeys, UpdateSampler
 from etcdmaint.diagnosis.old_revisions.rounds import MIN_ROUNDS, Rounds
 from etcdmaint.storage.groups import Grouper
-from etcdmaint.storage.writes.latest_changes import MOST_BYTES
+from etcdmaint.storage.writes.latest_changes import MAX_CHANGE_BYTES
 
 # The effort of a round: live keys that are drawn, requests that search deleted keys, and those followed.
 _LIVE_DRAWS = 24
@@ -107,7 +107,7 @@ class OldRevisionEstimate:
             self.rounds = Rounds(self._grouper)
         if self._live.sampled:
             # No more than a sample needs: any further revision may be the deletion of a million keys.
-            revisions = MOST_BYTES * self._history.kept.length // self._expected_bytes + 1
+            revisions = MAX_CHANGE_BYTES * self._history.kept.length // self._expected_bytes + 1
             revisions = min(revisions, self._history.kept.length)
             seconds = self._link.time_limit_for(_LISTING_SECONDS)
             await self._live.complete(self._history.reader, seconds, revisions)

@@ -18,7 +18,7 @@ from etcdmaint.diagnosis.old_revisions.live_keys import LiveKeys
 from etcdmaint.diagnosis.old_revisions.past_reader import PastReader
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.sampling.parts import SampledRange
-from etcdmaint.storage.scan import EVERYTHING, Span
+from etcdmaint.storage.scan import ALL_KEYS, Span
 
 Found = list[tuple[KeyValue, float]]
 """Keys without their values, each with the number of keys that it stands for."""
@@ -39,7 +39,7 @@ class KeyIndex:
     def places(self, span: Span) -> range:
         """Return the places in `keys` of those in a span."""
         start, end = span
-        stop = len(self.keys) if end == EVERYTHING[1] else bisect_left(self.keys, end)
+        stop = len(self.keys) if end == ALL_KEYS[1] else bisect_left(self.keys, end)
         return range(bisect_left(self.keys, start), stop)
 
     def count_at(self, span: Span, revision: int) -> int:

@@ -20,7 +20,7 @@ from etcdmaint.diagnosis.old_revisions.past_reader import PastReader
 from etcdmaint.etcd.types import KeyValue, common_prefix, prefix_end
 from etcdmaint.storage.sampling.estimate import ResourceSample
 from etcdmaint.storage.sampling.parts import SampledRange
-from etcdmaint.storage.scan import EVERYTHING, Span
+from etcdmaint.storage.scan import ALL_KEYS, Span
 from etcdmaint.storage.usage import file_bytes
 from etcdmaint.storage.writes.latest_changes import latest_changes
 from etcdmaint.storage.writes.watch_cost import present_revision
@@ -233,7 +233,7 @@ class UpdateSampler:
 
 
 def _contains(span: Span, key: bytes) -> bool:
-    return span[0] <= key and (key < span[1] or span[1] == EVERYTHING[1])
+    return span[0] <= key and (key < span[1] or span[1] == ALL_KEYS[1])
 
 
 def _spans(resource: Span, parts: Sequence[SampledRange]) -> list[Span]:

@@ -14,7 +14,7 @@ from typing import Any
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import KeyValue, RangeResult
-from etcdmaint.storage.scan import EVERYTHING, Span
+from etcdmaint.storage.scan import ALL_KEYS, Span
 
 # A span is narrow if etcd has passed its keys within this time.
 _NARROW_SECONDS = 0.003
@@ -44,7 +44,7 @@ async def probed_reader(
     times: list[float] = []
     while len(times) < _PROBES and not reader.answers_quickly:
         began = clock()
-        await reader.key(EVERYTHING[0], 0, keys_only=True)
+        await reader.key(ALL_KEYS[0], 0, keys_only=True)
         times.append(clock() - began)
     if (
         link.round_trip_seconds
@@ -170,6 +170,6 @@ class PastReader:
 
 
 def _is_within(inner: Span, outer: Span) -> bool:
-    no_end = EVERYTHING[1]
+    no_end = ALL_KEYS[1]
     ends_within = outer[1] == no_end or (inner[1] != no_end and inner[1] <= outer[1])
     return outer[0] <= inner[0] and ends_within

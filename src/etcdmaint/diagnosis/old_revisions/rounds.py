@@ -15,7 +15,7 @@ from typing import Final
 from etcdmaint.diagnosis.old_revisions.key_history import Sample
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import Grouper
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 
 MIN_ROUNDS: Final = 4
 """The spread of fewer rounds says too little about their error."""
@@ -47,7 +47,7 @@ class Rounds:
             if entry.version or entry.key not in writers:
                 group = self._grouper.group(entry)
                 writers[entry.key] = group.by or group.resource
-            sizes[writers[entry.key]] += round(size_of(entry) * number)
+            sizes[writers[entry.key]] += round(entry_file_bytes(entry) * number)
         for entry, number in sample:
             self.value_bytes += len(entry.value) * (entry not in self._numbers)
             self._numbers[entry] += number

@@ -9,7 +9,7 @@ A resource is *stopped* if it has a marker, but the gateways' policy no longer c
 and API servers before 1.38 still need a gateway to read it. This controller also exports what gateways report
 in etcd, because their own metrics are served on loopback only.
 
-Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and `keys.marked` the
+Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and `keys.marked_resources` the
 resources with markers. A resource's *routes* say which API servers read it through a gateway, and which read it
 `direct`. Their `doubt` says what that check cannot rule out: an API server that was not asked, or flags that
 kubeadm would drop. A resource is not `served` if the API server lacks it, as after its CRD was deleted.
@@ -66,7 +66,7 @@ from etcdmaint.rollout.servers.routes import RouteChecker
 from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys, mark, read_keys, unmark
 from etcdmaint.storage.room.quota_usage import quota_usage
-from etcdmaint.storage.scan import ScanProgress, spans_of
+from etcdmaint.storage.scan import ScanProgress, merge_ranges
 
 # Values are counted at every sixth check of the routes: once an hour.
 _CHECKS_PER_COUNT: Final = 6
@@ -166,7 +166,7 @@ class FrameController(Controller[FrameState]):
         prefix = target.kubernetes_prefix
         timeout = self._intervals.rpc_timeout
         keys = await read_keys(cluster, prefix)
-        if not (keys.stored or keys.records or keys.marked):
+        if not (keys.stored or keys.records or keys.marked_resources):
             state.keys = keys
             return {}
         state.used = True
@@ -263,7 +263,7 @@ class FrameController(Controller[FrameState]):
                 if state.counted is None
                 else map(keys.prefix_of, keys.resources)
             )
-            progress = ScanProgress(spans_of([(each, prefix_end(each)) for each in prefixes]))
+            progress = ScanProgress(merge_ranges([(each, prefix_end(each)) for each in prefixes]))
             timeout = 2 * self._intervals.rpc_timeout
             await background_scanner(
                 self._deps, cluster, DEFAULT_AUDIT_BYTES_PER_SECOND, timeout

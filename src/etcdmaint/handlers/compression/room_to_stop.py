@@ -19,7 +19,7 @@ from etcdmaint.health.room.fit import keeps_headroom
 from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from etcdmaint.storage.room.quota_usage import quota_usage
-from etcdmaint.storage.scan import ScanProgress, spans_of
+from etcdmaint.storage.scan import ScanProgress, merge_ranges
 
 _RECOUNT_SECONDS: Final = 3600.0
 
@@ -48,7 +48,7 @@ class RoomToStop:
             return obstacle
         count = FrameCount(Keyspace(keys.prefix.encode()))
         prefixes = map(keys.prefix_of, names)
-        progress = ScanProgress(spans_of([(each, prefix_end(each)) for each in prefixes]))
+        progress = ScanProgress(merge_ranges([(each, prefix_end(each)) for each in prefixes]))
         scanner = background_scanner(
             self._deps, cluster, DEFAULT_AUDIT_BYTES_PER_SECOND, self._timeout
         )

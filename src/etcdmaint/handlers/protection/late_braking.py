@@ -147,7 +147,7 @@ class LateBraking:
         size = await read_flood_size(cluster, member_id, keyspace, source.scope)
         await outage.sampler.read(cluster, keyspace)
         # The live data as a range of bytes, from a sample. `live.most` is its upper end.
-        live = outage.sampler.live.size.within(in_use)
+        live = outage.sampler.live.size.capped_at(in_use)
         # No growth can be measured, so `decide` gets an infinite rate, and all stored bytes as `added`.
         flood = Flood(source, math.inf, live.most, quota, size.bytes)
         facts = BrakeInputs(quota, live, flood=flood, is_growing=True, is_full=True)

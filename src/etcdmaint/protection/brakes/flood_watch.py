@@ -39,11 +39,11 @@ from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.protection.brakes.flood import STEP, Change, Flood, Inflow, with_deleted_sizes
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.storage.footprint import ByteRange
-from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.groups import GroupBy, Grouper
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
-from etcdmaint.storage.usage import file_bytes, size_of
-from etcdmaint.storage.writes.latest_changes import MOST_REVISIONS, latest_changes
+from etcdmaint.storage.usage import entry_file_bytes, file_bytes
+from etcdmaint.storage.writes.latest_changes import MAX_CHANGE_REVISIONS, latest_changes
 
 FLOODED: Final = NotProtected.LIVE_DATA_GROWS
 """The reason of the condition Protected, and of the Event."""
@@ -73,7 +73,7 @@ def changes_by_prefix(
     entries: Iterable[KeyValue], keyspace: Keyspace
 ) -> dict[bytes, ResourceChanges]:
     """Sort creations and deletions by the prefix of their resource. Updates are left out."""
-    grouper = Grouper(ObjectReader(keyspace), By.WRITER)
+    grouper = Grouper(ObjectReader(keyspace), GroupBy.WRITER)
     changes: dict[bytes, ResourceChanges] = {}
     # A key's version is 1 when it is created, and 0 in the record of its deletion.
     for entry in (each for each in entries if each.version <= 1):
@@ -97,14 +97,14 @@ def changes_by_prefix(
 
 def new_share(entries: Sequence[KeyValue], keyspace: Keyspace) -> float:
     """Return how much of these writes is new keys, after the deletions are subtracted."""
-    written = sum(size_of(entry) for entry in entries if entry.version)
+    written = sum(entry_file_bytes(entry) for entry in entries if entry.version)
     changes = (with_deleted_sizes(r.changes) for r in changes_by_prefix(entries, keyspace).values())
     return min(1, max(0, sum(c.size for each in changes for c in each)) / max(written, 1))
 
 
 def _as_packed(changes: list[Change]) -> list[Change]:
     """Return the changes with the sizes that they take in the file, when packed in this order."""
-    repeated = list(islice(cycle(c.size for c in changes if c.size), MOST_REVISIONS))
+    repeated = list(islice(cycle(c.size for c in changes if c.size), MAX_CHANGE_REVISIONS))
     pages = PagePacker()
     pages.add_all(repeated)
     scale = pages.bytes / max(sum(map(file_bytes, repeated)), 1)
@@ -173,7 +173,7 @@ class FloodWatch:
         least, likely, most = (round(n + grown) if sampled.most else self._in_use for n in sampled)
         # What else has come into use during a flood is history.
         most = max(likely, round(min(most, self._in_use_without_growth + self._grown)))
-        return ByteRange(least, likely, most).within(self._in_use)
+        return ByteRange(least, likely, most).capped_at(self._in_use)
 
     @property
     def _grown(self) -> float:

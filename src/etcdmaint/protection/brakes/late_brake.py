@@ -25,7 +25,7 @@ from etcdmaint.protection.brakes.flood import Source, source_of, with_deleted_si
 from etcdmaint.protection.brakes.flood_watch import changes_by_prefix
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.sampling.live_sample import sample_live
-from etcdmaint.storage.usage import file_bytes, size_of
+from etcdmaint.storage.usage import entry_file_bytes, file_bytes
 
 _OTHER_WRITES_SECONDS: Final = 600
 # Shares of the quota for those writes: the least, and what is assumed where they are not known.
@@ -125,7 +125,7 @@ def disarm_limit(
 
 def latest_source(entries: Sequence[KeyValue], keyspace: Keyspace) -> Source | None:
     """Name the resource whose new objects are most of these writes, after its deletions are subtracted."""
-    written = sum(size_of(entry) for entry in entries if entry.version)
+    written = sum(entry_file_bytes(entry) for entry in entries if entry.version)
     for each in changes_by_prefix(entries, keyspace).values():
         changes = with_deleted_sizes(each.changes)
         if each.is_object and 2 * sum(change.size for change in changes) > written:

@@ -63,7 +63,7 @@ from etcdmaint.protection.early_compaction.growth import Growth, GrowthSample, R
 from etcdmaint.protection.raft_log_guard import RaftLogGuard
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import rough_duration
-from etcdmaint.storage.value_faults import REQUEST_LIMIT
+from etcdmaint.storage.value_faults import REQUEST_LIMIT_BYTES
 from etcdmaint.task_group import TaskGroup
 
 # Seconds.
@@ -462,7 +462,7 @@ class Prevention:
         if values.size_counts or self.contents.is_sampled:
             return values
         in_use = max((each.db_size_in_use for each in self._sampler.sizes.values()), default=0)
-        return ValueSizes.from_size_counts([(REQUEST_LIMIT, in_use / REQUEST_LIMIT)])
+        return ValueSizes.from_size_counts([(REQUEST_LIMIT_BYTES, in_use / REQUEST_LIMIT_BYTES)])
 
     def _holds_pages(self, member_id: int) -> bool:
         """Whether a snapshot keeps a member from freeing pages.

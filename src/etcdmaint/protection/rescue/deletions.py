@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 
 _RANGES = 50
 
@@ -38,7 +38,7 @@ class DeletionEstimator:
         for entry in entries:
             if last.size > self._range_size:
                 self._ranges.append(last := _Range(entry.key))
-            size = size_of(entry)
+            size = entry_file_bytes(entry)
             last.keys += 1
             last.size += size
             last.largest = max(last.largest, size)

@@ -35,8 +35,8 @@ from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import PACKED_LEASE_BYTES, count_leases
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.sampling.quick_sample import sample_quickly
-from etcdmaint.storage.scan import EVERYTHING
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.scan import ALL_KEYS
+from etcdmaint.storage.usage import entry_file_bytes
 
 _REST = 10
 """Counting reads every value, so it rests for this many times as long as it took."""
@@ -225,11 +225,11 @@ class LiveData:
         deletions = DeletionEstimator((await member.status(timeout=self._timeout)).db_size_in_use)
         reader = RangeReader(member, low_memory=True)
         sizes = Counter[int]()
-        async with aclosing(reader.read(*EVERYTHING, revision)) as chunks:
+        async with aclosing(reader.read(*ALL_KEYS, revision)) as chunks:
             async for chunk in chunks:
                 footprint.add(chunk.entries)
                 deletions.add(chunk.entries)
-                sizes.update(map(size_of, chunk.entries))
+                sizes.update(map(entry_file_bytes, chunk.entries))
                 newest = max([newest, *(entry.mod_revision for entry in chunk.entries)])
         for _ in footprint.pack():
             await asyncio.sleep(0)

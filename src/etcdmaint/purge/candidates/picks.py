@@ -25,7 +25,7 @@ from etcdmaint.purge.candidates.submitters import WorkflowRuns, runs_behind
 from etcdmaint.purge.definitions import CustomResources
 from etcdmaint.purge.outline import is_custom, outline_of
 from etcdmaint.purge.selection import Selection
-from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.groups import GroupBy, Grouper
 from etcdmaint.storage.object_reader import ObjectReader
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ class ValueSample:
 
     def of_resource(self, resource: str, namespace: str = "") -> list[Pick]:
         """Return the picks of a resource, in one namespace or in all."""
-        grouper = Grouper(self._object_reader, By.RESOURCE)
+        grouper = Grouper(self._object_reader, GroupBy.RESOURCE)
         return [
             Pick(entry, weight, location)
             for entry, weight in self._weighted_entries

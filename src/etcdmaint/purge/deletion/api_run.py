@@ -70,7 +70,9 @@ class PurgeByApi(PurgeWithinQuota):
                 deferred.extend(await self._delete_at_once(chunk))
             if deferred_list := PackedList(deferred.drain(), PendingDeletion._make):
                 try:
-                    await self._delete_in_portions(deferred_list, PortionedPurge.most_in_portion)
+                    await self._delete_in_portions(
+                        deferred_list, PortionedPurge.max_items_per_portion
+                    )
                 except ClusterNotHealthy as error:
                     if unsent := len(deferred_list) - self._sent_count:
                         result.failed[self._why_deletion_stops(error)] += unsent

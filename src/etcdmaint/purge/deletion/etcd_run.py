@@ -32,7 +32,7 @@ from etcdmaint.purge.deletion.room import PurgeWithinQuota
 from etcdmaint.purge.safety.dependents import Dependents
 from etcdmaint.purge.selection import tombstone_bytes
 from etcdmaint.storage.packed_rows import PackedList
-from etcdmaint.storage.scan import PASSING
+from etcdmaint.storage.scan import TRANSIENT_ERRORS
 
 _OLD_RELEASE_REFUSES: Final = (
     "etcd refuses to compare a revision while its file is at the quota, as releases before 3.4.20 and 3.5.0 "
@@ -187,7 +187,7 @@ class PurgeInEtcd(PurgeWithinQuota):
                     remaining = iter(objects[self._sent_count - sent_before :])
             except _RestFits:
                 fits = True
-            except PASSING as error:
+            except TRANSIENT_ERRORS as error:
                 if not (isinstance(error, EtcdError) or error.reason in _TRANSIENT_REASONS):
                     raise
                 await self.deleter.wait_after(error)

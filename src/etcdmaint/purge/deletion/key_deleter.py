@@ -20,7 +20,7 @@ from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.purge.deletion.portions import PendingDeletion
 from etcdmaint.purge.result import PurgeCounts
 from etcdmaint.quantities import format_duration
-from etcdmaint.storage.scan import PASSING
+from etcdmaint.storage.scan import TRANSIENT_ERRORS
 from etcdmaint.task_group import TaskGroup
 
 BYTES_PER_SECOND: Final = 96 << 20
@@ -38,7 +38,7 @@ _EVENT_TRANSACTIONS_AT_ONCE = 4
 _PATIENCE_SECONDS: Final = 300.0
 _STATUS_SECONDS: Final = 2.0
 # A member that is stopping answers with many different errors, so any failed call may succeed later.
-_TRANSIENT_ERRORS: Final = (*PASSING, RPCFailed)
+_TRANSIENT_ERRORS: Final = (*TRANSIENT_ERRORS, RPCFailed)
 
 _Transaction = list[PendingDeletion]
 

@@ -3,7 +3,7 @@
 To delete a Pod, or an object with finalizers, the API server first writes it once more. The object is then
 *terminating* until its key is removed. A *portion* is the deletions between two measurements of etcd. A *batch*
 is the portions between two compactions. Its compaction frees both revisions of each removed object, so the next
-batch can be larger. The loop itself is in the base class `Portions`, which calls the methods here.
+batch can be larger. The loop itself is in the base class `PortionWriter`, which calls the methods here.
 
 Names here call a batch a *round*. The base class has `_written`, the deletions of this batch so far, and
 `_usage`, the last measurement, whose `bytes_below_quota` is by how many bytes the file is below the quota. The *reserve* is
@@ -26,7 +26,7 @@ from typing import Final, NamedTuple, Protocol
 from etcdmaint.clock import Clock
 from etcdmaint.health.room.fit import PurgeRound, QuotaUsage, purge_reserve, smaller_purge_reserve
 from etcdmaint.storage.room.neighbors import Neighbors
-from etcdmaint.storage.room.portions import Portions
+from etcdmaint.storage.room.portions import PortionWriter
 
 _POLL_SECONDS: Final = 0.2
 
@@ -69,7 +69,7 @@ class PortionDeleter(Protocol):
 
 
 @dataclass
-class PortionedPurge(Portions[PendingDeletion]):
+class PortionedPurge(PortionWriter[PendingDeletion]):
     """Deletes `objects`, which are sorted by revision.
 
     Before it compacts, it waits up to `round_patience` seconds for a terminating object to be removed. If a
@@ -96,7 +96,7 @@ class PortionedPurge(Portions[PendingDeletion]):
     # Deleted in this batch, and not yet seen to be removed. A compaction may copy their new revisions.
     _terminating: deque[PendingDeletion] = field(default_factory=deque)
     history: int = 0
-    most_in_portion: int = Portions.most_in_portion
+    max_items_per_portion: int = PortionWriter.max_items_per_portion
 
     def __post_init__(self) -> None:
         super().__init__(self.history)

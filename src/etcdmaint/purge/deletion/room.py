@@ -38,7 +38,7 @@ from etcdmaint.purge.safety.dependents import Dependent, Dependents
 from etcdmaint.quantities import format_count
 from etcdmaint.storage.room.neighbors import Neighbors
 from etcdmaint.storage.room.portions import COMMIT_SECONDS
-from etcdmaint.storage.room.quota_usage import usage_of
+from etcdmaint.storage.room.quota_usage import quota_usage_from_statuses
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from etcdmaint.storage.scan import ScanProgress, Span
 from etcdmaint.storage.usage import file_bytes
@@ -212,7 +212,7 @@ class PurgeWithinQuota(ABC):
             patience,
             _REMOVAL_PATIENCE_SECONDS,
             history=uncompacted_revisions,
-            most_in_portion=max_portion,
+            max_items_per_portion=max_portion,
         )
         if (end := await purging.run()) is not PurgeEnd.DONE:
             raise self._no_room_error(_ADVICE[end].format(enlarge=self._last_usage.enlarge_advice))
@@ -281,7 +281,7 @@ class PurgeWithinQuota(ABC):
                     f"warning: etcd member {member} does not answer. Its room is not checked"
                 )
         target = self.etcd.target
-        return await usage_of(cluster, statuses, target.quota_bytes, target)
+        return await quota_usage_from_statuses(cluster, statuses, target.quota_bytes, target)
 
     async def write(self, objects: Sequence[PendingDeletion]) -> None:
         """Delete one portion, and remember the dependents that the garbage collector will write."""

@@ -17,8 +17,8 @@ from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.purge.outline import Outline, Owner, outline_of
 from etcdmaint.purge.selection import is_written_on_deletion
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.scan import Span, spans_of
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.scan import Span, merge_ranges
+from etcdmaint.storage.usage import entry_file_bytes
 
 
 class Dependent(NamedTuple):
@@ -69,7 +69,7 @@ class Dependents:
 
     def spans_beside(self, own: Span, *, elsewhere: Sequence[Span] = ()) -> tuple[Span, ...]:
         """Return the `spans` without the owners' `own` keys, and without those `elsewhere`."""
-        holes = spans_of([own, *elsewhere])
+        holes = merge_ranges([own, *elsewhere])
         return tuple(part for span in self.spans for part in _without(span, holes))
 
     def take(self, entries: Iterable[KeyValue]) -> None:
@@ -87,7 +87,7 @@ class Dependents:
         if outline is None:
             self.unread += 1
             if (at.group, at.resource) == ("", "pods"):
-                self.unread_pods.append(size_of(entry))
+                self.unread_pods.append(entry_file_bytes(entry))
             return
         if not outline.owners:
             return
@@ -98,7 +98,7 @@ class Dependents:
         metadata = {"deletionTimestamp": outline.is_deleted, "finalizers": outline.finalizers}
         # An object that keeps another owner is written to remove the reference.
         is_written = len(outline.owners) > 1 or is_written_on_deletion(at, metadata)
-        size = size_of(entry) if is_written else 0
+        size = entry_file_bytes(entry) if is_written else 0
         dependent = Dependent(entry.key, entry.mod_revision, outline.uid, size)
         self._link(at, dependent, outline.owners)
 

@@ -14,7 +14,7 @@ frames. The fields of `seen` that decide most branches here:
 - `fleet`: all API servers, with the policy `files` that they have loaded, and the resources of which they have
   seen frames (`framed`).
 - `gateways`: the resources that the gateways' policy selects (`verified`), and those that are `compressed`.
-- `gateway_keys`: the resources with markers (`marked`), and a record of each running gateway.
+- `gateway_keys`: the resources with markers (`marked_resources`), and a record of each running gateway.
 - `converged`, `survives_upgrade`, `fits`: conditions, or None. They say whether all API servers have loaded the
   file, keep their flags at `kubeadm upgrade`, and whether etcd has room for what is stored uncompressed.
 - `namespaced`: the operator watches single namespaces, and so may not check the API servers.
@@ -241,7 +241,9 @@ def _write_back_advice(seen: Observation) -> str:
     named that have frames without one, which need `storage rewrite`.
     """
     wanted = map(stored_name, seen.spec.gateway.compress if seen.spec.gateway else ())
-    unwanted = sorted(seen.gateway_keys.marked.difference(wanted)) if seen.gateway_keys else ()
+    unwanted = (
+        sorted(seen.gateway_keys.marked_resources.difference(wanted)) if seen.gateway_keys else ()
+    )
     if not unwanted:
         with_frames = audited_frames(seen) if seen.with_frames is None else seen.with_frames
         if unmarked := [name for name in with_frames if is_left_to_rewrite(seen, name)]:

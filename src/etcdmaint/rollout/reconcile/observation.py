@@ -175,7 +175,7 @@ class Observation:
         compress, whichever is later.
         """
         policy = self.gateways.policy_revision if self.gateways and self.gateways.compressed else 0
-        return max(policy or 0, self.gateway_keys.rewritten if self.gateway_keys else 0)
+        return max(policy or 0, self.gateway_keys.last_rewrite_revision if self.gateway_keys else 0)
 
     @property
     def config_map_name(self) -> str:

@@ -2,7 +2,7 @@
 
 Each new value takes room before a compaction frees the old one. So the loop writes what fits, makes room by a
 compaction and perhaps a defragmentation, and goes on. A *batch* is the writes between two compactions. It is
-sent in *portions*, and etcd is measured before each. The loop is in the base class `Portions`, which calls the
+sent in *portions*, and etcd is measured before each. The loop is in the base class `PortionWriter`, which calls the
 methods here. A batch that has written nothing, for example because a webhook refuses all objects, needs no
 compaction.
 
@@ -29,7 +29,7 @@ from etcdmaint.rollout.rewrite.batch_plan import (
     may_shrink,
 )
 from etcdmaint.rollout.rewrite.worklist import Feed, Worklist, largest_count_that_fits
-from etcdmaint.storage.room.portions import Portions
+from etcdmaint.storage.room.portions import PortionWriter
 
 # The most defragmentations for one compaction that lacks room. History can grow faster than its steps remove
 # it, so this may never end, and each defragmentation blocks every member.
@@ -67,7 +67,7 @@ class UnwrittenValues:
 
 
 @dataclass
-class Batches(Portions[PendingValue]):
+class Batches(PortionWriter[PendingValue]):
     """One rewrite of the values in `work`. `history` is the number of revisions that are not compacted.
 
     `measure` must include all that was written. `write` may return None if it has written every value.
@@ -82,7 +82,7 @@ class Batches(Portions[PendingValue]):
     write: Callable[[Sequence[PendingValue]], Awaitable[UnwrittenValues | None]]
     maker: RoomMaker
     history: int
-    most_in_portion: int = Portions.most_in_portion
+    max_items_per_portion: int = PortionWriter.max_items_per_portion
 
     def __post_init__(self) -> None:
         super().__init__(self.history)

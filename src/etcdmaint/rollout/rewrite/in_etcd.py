@@ -45,7 +45,7 @@ from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValue
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.room.portions import COMMIT_SECONDS
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
-from etcdmaint.storage.scan import MOST_FAILURES, PASSING, Scanner, ScanProgress
+from etcdmaint.storage.scan import MAX_FAILURES, TRANSIENT_ERRORS, Scanner, ScanProgress
 from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
@@ -183,9 +183,9 @@ class Rewriter:
     async def _measure(self, progress: ScanProgress) -> QuotaUsage:
         """Measure every member, and wait for one that restarts: it will have to store the same."""
         await self._clock.sleep(COMMIT_SECONDS)
-        with suppress(*PASSING):
+        with suppress(*TRANSIENT_ERRORS):
             # Wait while etcd is slow, or the lock for maintenance is held, as a scan does.
-            await self._scanner.give_way(progress)
+            await self._scanner.wait_while_etcd_is_busy(progress)
         deadline = self._clock.monotonic() + _RESTART_SECONDS
         while True:
             try:
@@ -198,12 +198,12 @@ class Rewriter:
                 if self._clock.monotonic() >= deadline:
                     fault = f"{error}, so its free space is not known: start it, or remove it from the cluster"
                     raise ClusterNotHealthy(error.reason, fault) from None
-                progress.waiting = f"all members: {error}"
+                progress.waiting_for = f"all members: {error}"
             else:
-                progress.waiting = ""
+                progress.waiting_for = ""
                 return usage
             await self._clock.sleep(1.0)
-            with suppress(*PASSING):
+            with suppress(*TRANSIENT_ERRORS):
                 await self._cluster.refresh()
 
     async def _send(self, found: RewritePass, portion: Sequence[PendingValue]) -> UnwrittenValues:
@@ -231,10 +231,10 @@ class Rewriter:
                     voters[self._failures % len(voters)], found, values
                 )
             # These are the transient errors.
-            except* PASSING:
+            except* TRANSIENT_ERRORS:
                 failures += 1
                 self._failures += 1
-                if failures > MOST_FAILURES:
+                if failures > MAX_FAILURES:
                     raise
             await self._clock.sleep(1.0)
 
@@ -256,7 +256,9 @@ class Rewriter:
         if not answer.succeeded:
             raise _PolicyChanged
         changes = await asyncio.to_thread(list, _convert(unchanged, found))
-        await self._scanner.spend(sum(len(kv.value) + len(value) for kv, value in changes))
+        await self._scanner.charge_rate_limit(
+            sum(len(kv.value) + len(value) for kv, value in changes)
+        )
         async with TaskGroup() as group:
             for kv, value in changes:
                 group.create_task(self._write(member, found, kv, value))

@@ -23,8 +23,8 @@ from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.packed_rows import PackedList, PackedRows
 from etcdmaint.storage.room.neighbors import Neighbors
-from etcdmaint.storage.scan import EVERYTHING, ScanProgress, Span
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.scan import ALL_KEYS, ScanProgress, Span
+from etcdmaint.storage.usage import entry_file_bytes
 
 Feed = Callable[[ScanProgress, Callable[[Iterable[KeyValue]], object]], Awaitable[None]]
 """Reads some keys, as `Scanner.feed` does."""
@@ -57,7 +57,7 @@ class Worklist:
         """Record the revision and size of scanned values, whether they are to be written or not."""
         self._neighbors.take(entries)
         self._lengths.extend((kv.mod_revision, len(kv.key) + len(kv.value)) for kv in entries)
-        self._sizes.update(map(size_of, entries))
+        self._sizes.update(map(entry_file_bytes, entries))
 
     def add(self, pending: Iterable[PendingValue]) -> None:
         """Record values that are to be written again."""
@@ -66,7 +66,7 @@ class Worklist:
     @property
     def knows_store(self) -> bool:
         """Whether every key was read."""
-        return self.spans == (EVERYTHING,)
+        return self.spans == (ALL_KEYS,)
 
     async def read_other_keys(self, feed: Feed) -> None:
         """Scan the keys outside `spans`, unless that was done. Raises what `feed` raises."""
@@ -78,7 +78,7 @@ class Worklist:
         )
         if others:
             await feed(ScanProgress(others), lambda entries: self.take(list(entries)))
-        self.spans = (EVERYTHING,)
+        self.spans = (ALL_KEYS,)
         await asyncio.to_thread(self.defragmented, 0)  # The first call sorts all values.
 
     @cached_property

@@ -29,14 +29,14 @@ if TYPE_CHECKING:
 class FrameCount:
     """Counts frames, in all and by resource. `growth` is how many bytes more their values take uncompressed.
 
-    `chain_for` gives the encryption of a key. `unopened` counts the encrypted values that were not looked into.
+    `chain_for` gives the encryption of a key. `undecrypted_values` counts the encrypted values that were not looked into.
     """
 
     keyspace: Keyspace
     chain_for: Callable[[bytes], ResourceChain] | None = None
     frames: int = 0
     growth: int = 0
-    unopened: int = 0
+    undecrypted_values: int = 0
     resources: Counter[str] = field(default_factory=Counter)
     _pages_now: PagePacker = field(default_factory=PagePacker, compare=False)
     _pages_then: PagePacker = field(default_factory=PagePacker, compare=False)
@@ -70,7 +70,7 @@ class FrameCount:
             with suppress(EncryptionKeyMissing, DecryptionFailed):
                 bare = unframe_encrypted(kv.value, kv.key, self.chain_for(kv.key))
                 return None if bare is None else len(bare)
-        self.unopened += 1
+        self.undecrypted_values += 1
         return None
 
 

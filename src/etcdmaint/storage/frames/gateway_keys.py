@@ -40,7 +40,7 @@ POLICY_SECONDS: Final = 9_000_000_000
 class GatewayKeys:
     """The keys of one storage prefix, at one revision.
 
-    `policy` selects nothing if none is `stored`, or if this release cannot read it. `rewritten` is the
+    `policy` selects nothing if none is `stored`, or if this release cannot read it. `last_rewrite_revision` is the
     revision at which a command last finished rewriting values.
     """
 
@@ -48,22 +48,22 @@ class GatewayKeys:
     stored: KeyValue | None = None
     policy: GatewayPolicy = field(default_factory=lambda: GatewayPolicy(b""))
     records: tuple[GatewayRecord, ...] = ()
-    marked: frozenset[str] = frozenset()
-    rewritten: int = 0
+    marked_resources: frozenset[str] = frozenset()
+    last_rewrite_revision: int = 0
     revision: int = field(default=0, compare=False)
 
     @property
     def resources(self) -> list[str]:
         """The resources that may hold compressed values."""
-        return sorted(self.marked.union(self.policy.compress))
+        return sorted(self.marked_resources.union(self.policy.compress))
 
     @property
     def stopped(self) -> list[str]:
         """The resources that may hold compressed values, although the policy no longer compresses them."""
-        return sorted(self.marked.difference(self.policy.compress))
+        return sorted(self.marked_resources.difference(self.policy.compress))
 
     @property
-    def unchanged(self) -> Compare:
+    def policy_unchanged(self) -> Compare:
         """The condition that the policy is still the same."""
         return Compare.mod_revision(
             policy_key(self.prefix), self.stored.mod_revision if self.stored else 0
@@ -98,10 +98,12 @@ async def read_from(member: MemberClient, prefix: str, *, serializable: bool) ->
         prefix,
         stored=next((kv for kv in kvs if kv.key == key), None),
         records=tuple(filter(None, parsed)),
-        marked=frozenset(
+        marked_resources=frozenset(
             printable_text(kv.key[len(markers) :]) for kv in kvs if kv.key.startswith(markers)
         ),
-        rewritten=next((kv.mod_revision for kv in kvs if kv.key == _rewritten_key(prefix)), 0),
+        last_rewrite_revision=next(
+            (kv.mod_revision for kv in kvs if kv.key == _rewritten_key(prefix)), 0
+        ),
         revision=response.header.revision,
     )
     if keys.stored is not None:
@@ -117,16 +119,16 @@ async def read_keys(cluster: ClusterClient, prefix: str) -> GatewayKeys:
 
 async def mark(cluster: ClusterClient, keys: GatewayKeys, names: Iterable[str]) -> None:
     """Write the markers that are missing."""
-    for name in set(names) - keys.marked:
+    for name in set(names) - keys.marked_resources:
         key = markers_prefix(keys.prefix) + name.encode()
         await ask_any_voter(cluster, partial(MemberClient.put, key=key, value=b""))
 
 
 async def unmark(cluster: ClusterClient, keys: GatewayKeys, name: str) -> None:
     """Remove a marker, unless the policy compresses the resource. Read `keys` before the scan."""
-    if name in keys.marked and name not in keys.policy.compress:
+    if name in keys.marked_resources and name not in keys.policy.compress:
         delete = DeleteOp(markers_prefix(keys.prefix) + name.encode())
-        await ask_any_voter(cluster, lambda member: member.txn([keys.unchanged], [delete]))
+        await ask_any_voter(cluster, lambda member: member.txn([keys.policy_unchanged], [delete]))
 
 
 async def note_rewrite(cluster: ClusterClient, prefix: str) -> None:
@@ -151,7 +153,7 @@ async def replace_policy(
     lease = (await member.lease_grant(POLICY_SECONDS))[0] if policy else 0
     change = PutOp(key, policy.render(), lease=lease) if policy else DeleteOp(key)
     try:
-        answer = await member.txn([keys.unchanged], [change])
+        answer = await member.txn([keys.policy_unchanged], [change])
     except PermissionDenied:
         # Only a refusal proves that the new lease is unused. After other errors the policy may have been
         # written, and revoking its lease would delete it.

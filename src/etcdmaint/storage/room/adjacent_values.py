@@ -22,7 +22,7 @@ from typing import Final
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import NEIGHBORS_PER_VALUE, PAGE_BYTES, ValueSizes
 from etcdmaint.storage.packed_rows import PackedRows
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 
 # The bytes within which values are copied, on each side of a deleted one. None counts for more than a page.
 _REACH: Final = NEIGHBORS_PER_VALUE * PAGE_BYTES
@@ -43,8 +43,8 @@ def _largest(sizes: Iterable[int], reach: float) -> Iterator[int]:
 class AdjacentValues:
     """Compares the store at the `compacted` revision with the store at a later `revision`.
 
-    Pass the keys of the first to `take_before` and the values of the second to `take`. Then ask `sizes` or
-    `densest`, with the number of keys that were deleted in between.
+    Pass the keys of the first to `add_compacted_keys` and the values of the second to `take`. Then ask `sizes` or
+    `peak_copied_bytes`, with the number of keys that were deleted in between.
     """
 
     def __init__(self, compacted: int, revision: int) -> None:
@@ -57,7 +57,7 @@ class AdjacentValues:
         # The puts between the two revisions, by the keys' versions.
         self._puts = 0
 
-    def take_before(self, entries: Iterable[KeyValue]) -> None:
+    def add_compacted_keys(self, entries: Iterable[KeyValue]) -> None:
         """Record keys of the compacted revision. They need no values."""
         for entry in entries:
             self._rows.extend([(entry.mod_revision, 0)])
@@ -66,7 +66,7 @@ class AdjacentValues:
     def take(self, entries: Iterable[KeyValue]) -> None:
         """Record values of the later revision."""
         for entry in entries:
-            self._rows.extend([(entry.mod_revision, size_of(entry))])
+            self._rows.extend([(entry.mod_revision, entry_file_bytes(entry))])
             if self._compacted < entry.create_revision < entry.mod_revision:
                 self._replaced[entry.create_revision] += 1
             self._puts += entry.version
@@ -82,7 +82,7 @@ class AdjacentValues:
                 copied.update(staying if is_whole else _largest(staying, 2 * (_REACH + PAGE_BYTES)))
         return ValueSizes.from_size_counts(copied.items())
 
-    def densest(self, deleted_keys: float) -> int:
+    def peak_copied_bytes(self, deleted_keys: float) -> int:
         """Return the most bytes of those values that a compaction copies before it uses pages again.
 
         etcd compacts in the order of the file, so values that lie far apart do not add up.

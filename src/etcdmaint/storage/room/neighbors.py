@@ -18,7 +18,7 @@ from typing import NamedTuple
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import NEIGHBORS_PER_VALUE, max_copied_for_one_revision
 from etcdmaint.storage.packed_rows import PackedList, PackedRows
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 
 
 class _Gap(NamedTuple):
@@ -55,7 +55,7 @@ class Neighbors:
 
     def take(self, entries: Iterable[KeyValue]) -> None:
         """Record the revision and size of these values. Give it the whole store before calling `copied`."""
-        self._values.extend((entry.mod_revision, size_of(entry)) for entry in entries)
+        self._values.extend((entry.mod_revision, entry_file_bytes(entry)) for entry in entries)
 
     def copied(self, first: int, end: int) -> int:
         """Return the most bytes that are copied for the objects with the numbers `first` to `end` - 1."""

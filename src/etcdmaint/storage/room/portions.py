@@ -21,7 +21,7 @@ COMMIT_SECONDS: Final = 0.2
 """The wait before a measurement. A member counts what was written when it commits, every 0.1 s."""
 
 
-class Portions(ABC, Generic[Item]):
+class PortionWriter(ABC, Generic[Item]):
     """Writes items in portions that fit into the quota, and makes room when none does.
 
     `history` is the number of revisions that were not compacted when the work began. Any compactor may compact
@@ -29,7 +29,7 @@ class Portions(ABC, Generic[Item]):
     this batch, and `_grown` the bytes in use that they have added.
     """
 
-    most_in_portion = 500
+    max_items_per_portion = 500
 
     def __init__(self, history: int = 0) -> None:
         self._history = history
@@ -89,7 +89,7 @@ class Portions(ABC, Generic[Item]):
         while done < len(items):
             if not self._is_measured:
                 await self._refresh()
-            if number := self._fitting(items[done : done + self.most_in_portion]):
+            if number := self._fitting(items[done : done + self.max_items_per_portion]):
                 await self._send(items[done : done + number])
                 done = done + number
                 self._written = self._written + number

@@ -29,10 +29,12 @@ async def quota_usage(
     the quota is the limit instead. `writes` says that the room is for writes, which also enter the write-ahead
     log. The copies of a compaction do not.
     """
-    return await usage_of(cluster, await cluster.statuses(), quota, volumes, writes=writes)
+    return await quota_usage_from_statuses(
+        cluster, await cluster.statuses(), quota, volumes, writes=writes
+    )
 
 
-async def measured_usage(
+async def quota_usage_of_all_members(
     cluster: ClusterClient, quota: int | None, volumes: Volumes | None = None
 ) -> QuotaUsage:
     """As `quota_usage`, but raise ClusterNotHealthy unless every member answers: each has its own file."""
@@ -40,10 +42,10 @@ async def measured_usage(
     for member in cluster.members:
         if not isinstance(statuses[member.id], MemberStatus):
             raise ClusterNotHealthy("MemberUnreachable", f"etcd member {member} does not answer")
-    return await usage_of(cluster, statuses, quota, volumes)
+    return await quota_usage_from_statuses(cluster, statuses, quota, volumes)
 
 
-async def usage_of(
+async def quota_usage_from_statuses(
     cluster: ClusterClient,
     statuses: Mapping[int, MemberStatus | EtcdError],
     quota: int | None,

@@ -13,7 +13,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.room.disk import Volumes
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes
-from etcdmaint.storage.room.quota_usage import measured_usage
+from etcdmaint.storage.room.quota_usage import quota_usage_of_all_members
 from etcdmaint.storage.sampling.live_sample import LiveSample, sample_live
 from etcdmaint.storage.usage import file_bytes
 
@@ -55,6 +55,6 @@ class ValueSizeSampler:
         keyspace: Keyspace,
         volumes: Volumes | None = None,
     ) -> QuotaUsage:
-        """Measure all that decides whether a write has room. Raises as `measured_usage` and `read`."""
-        usage = await measured_usage(cluster, quota, volumes)
+        """Measure all that decides whether a write has room. Raises as `quota_usage_of_all_members` and `read`."""
+        usage = await quota_usage_of_all_members(cluster, quota, volumes)
         return replace(usage, values=await self.read(cluster, keyspace))

@@ -27,30 +27,30 @@ CROWDED_KEYS: Final = 100_000
 class ResourceSample:
     """One sampled resource: the number of its `values`, and about how many `bytes` of the file they take.
 
-    `group.namespace` is the namespace with the most bytes, and has `in_group` values. `group.by` is the writer
+    `group.namespace` is the namespace with the most bytes, and has `values_in_namespace` values. `group.by` is the writer
     with the most bytes, and has `share` of them.
     """
 
     group: Group
     share: float
     values: int
-    in_group: int
+    values_in_namespace: int
     bytes: int
     entries: tuple[KeyValue, ...] = field(default=(), repr=False, compare=False)
     """What was read; each represents the same number of values."""
     span: Span = field(default=(b"", b""), repr=False, compare=False)
     parts: Sequence[SampledRange] = field(default=(), repr=False, compare=False)
-    group_bytes: int | None = field(default=None, compare=False)
+    namespace_bytes: int | None = field(default=None, compare=False)
     """What the values in that namespace take. None if they are like the others."""
 
     @property
-    def is_crowded(self) -> bool:
+    def has_too_many_keys_to_count(self) -> bool:
         """Whether it has too many keys to count them again."""
         return self.values > CROWDED_KEYS
 
     @classmethod
     def of(cls, grouper: Grouper, span: Span, parts: Sequence[SampledRange]) -> ResourceSample:
-        """Describe what was read. `in_group` is an estimate until it is `counted`. Raises KmsUnavailable."""
+        """Describe what was read. `values_in_namespace` is an estimate until it is `with_exact_namespace_count`. Raises KmsUnavailable."""
         count = sum(part.count for part in parts)
         cumulative = 0.0
         read = list[KeyValue]()
@@ -76,21 +76,23 @@ class ResourceSample:
             group, share, count, in_group, round(size), tuple(read), span, parts, namespace_bytes
         )
 
-    async def counted(self, client: MemberClient) -> ResourceSample:
+    async def with_exact_namespace_count(self, client: MemberClient) -> ResourceSample:
         """Return a copy with the exact number of keys in its namespace. Raises EtcdError."""
         in_group = self.values
         if self.group.namespace:
             in_group = await self._count_namespace(client)
         # Scale the namespace's bytes from its estimated number of keys to the exact one.
-        inside = min(self.bytes, round(in_group * (self.group_bytes or 0) / self.in_group))
-        return replace(self, in_group=in_group, group_bytes=inside)
+        inside = min(
+            self.bytes, round(in_group * (self.namespace_bytes or 0) / self.values_in_namespace)
+        )
+        return replace(self, values_in_namespace=in_group, namespace_bytes=inside)
 
     async def _count_namespace(self, client: MemberClient) -> int:
         """Count the keys in the main namespace; if it has most of them, by counting the others."""
         start, end = self.span
         prefix = start + self.group.namespace.encode() + b"/"
         # Among very many keys, the sample has too few parts to show that the namespace has most.
-        if 2 * self.in_group > self.values and self.values <= MAX_COUNTED_KEYS:
+        if 2 * self.values_in_namespace > self.values and self.values <= MAX_COUNTED_KEYS:
             before = await self.count_keys(client, (start, prefix))
             return self.values - before - await self.count_keys(client, (prefix_end(prefix), end))
         return await self.count_keys(client, (prefix, prefix_end(prefix)))
@@ -101,7 +103,7 @@ class ResourceSample:
         If the resource is crowded, etcd counts only the keys outside the parts that the span contains.
         """
         start, end = span
-        parts = self.parts if self.is_crowded else ()
+        parts = self.parts if self.has_too_many_keys_to_count else ()
         inside = [each for each in parts if start <= each.read[0].key < each.end <= end]
         rest = [(start, inside[0].read[0].key), (inside[-1].end, end)] if inside else [span]
         count = sum(each.count for each in inside)

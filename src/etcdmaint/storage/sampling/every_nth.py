@@ -47,7 +47,7 @@ async def every_nth(
     step = keys / min(max(keys // _STEP, _MIN_DRAWS), _MAX_DRAWS)
 
     async def replace(part: SampledRange) -> None:
-        measured = [each for each in new_parts if not each.alike] or parts
+        measured = [each for each in new_parts if not each.is_helm_history] or parts
         mean_size = sum(each.size for each in measured) / sum(each.count for each in measured)
         # The share of the keys to list: 96 MiB of 50 KiB values are about 2,000 keys, or a fifth of 10,000.
         share = min(_LISTED_BYTES / mean_size, _LISTED_KEYS) / keys
@@ -112,7 +112,7 @@ class _Lister:
                 prefix_end(release) if end == _NO_END else min(prefix_end(release), end)
             )
             if history := await self._reader.part(names[0], self._position, _READ_OF_HISTORY):
-                history.alike = True
+                history.is_helm_history = True
                 self._histories.append(history)
                 self._drawn.count -= history.count
         return page.count > len(page.kvs) and self._position != end

@@ -39,7 +39,7 @@ from etcdmaint.storage.sampling.parts import (
     weighted,
 )
 from etcdmaint.storage.sampling.resource_finder import ResourceFinder
-from etcdmaint.storage.scan import EVERYTHING, Span
+from etcdmaint.storage.scan import ALL_KEYS, Span
 from etcdmaint.storage.statistics import StorageStatistics
 
 # A resource that is not read whole has so many parts. As many again for each are shared out by bytes.
@@ -139,7 +139,7 @@ class Sampling:
         self._keyspace = Keyspace()
 
     @property
-    def mixed(self) -> list[Span]:
+    def ranges_with_mixed_folders(self) -> list[Span]:
         """The spans with more folders than could be separated, unless they have few of all keys."""
         keys = {span: sum(part.count for part in parts) for span, parts in self.resources.items()}
         spans = [span for span, parts in self.resources.items() if is_mixed(self._keyspace, parts)]
@@ -229,7 +229,7 @@ class Sampling:
         """
         shares = {}
         for start, end in self._foreign:
-            inside = [s for s in sizes if start <= s[0] and (s[0] < end or end == EVERYTHING[1])]
+            inside = [s for s in sizes if start <= s[0] and (s[0] < end or end == ALL_KEYS[1])]
             total = sum(sizes[each] for each in inside)
             values = 0
             size = 0.0

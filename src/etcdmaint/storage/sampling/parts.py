@@ -54,7 +54,7 @@ class SampledRange:
     read: list[KeyValue]
     sizes: list[int]
     misses: int = 0
-    alike: bool = False
+    is_helm_history: bool = False
     """Whether the keys are the revisions of one Helm release."""
 
     @property
@@ -205,13 +205,13 @@ class RangeSampler:
 def add_resource(footprint: Footprint, parts: Sequence[SampledRange]) -> None:
     """Add the parts of one resource to a footprint.
 
-    A part that was read whole, or is `alike`, is added by itself: it says nothing of the others.
+    A part that was read whole, or is `is_helm_history`, is added by itself: it says nothing of the others.
     """
     footprint.add_parts(
-        [(each.count, each.sizes) for each in parts if each.unread and not each.alike]
+        [(each.count, each.sizes) for each in parts if each.unread and not each.is_helm_history]
     )
     for each in parts:
-        if each.alike or not each.unread:
+        if each.is_helm_history or not each.unread:
             footprint.add_parts([(each.count, each.sizes)])
 
 

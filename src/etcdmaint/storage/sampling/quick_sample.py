@@ -13,7 +13,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import RangeResult
 from etcdmaint.storage.sampling.live_sample import LiveSample, sample_live
 
-SECONDS = 1.0
+QUICK_SAMPLE_SECONDS = 1.0
 _REQUESTS = 120
 _COUNTED_KEYS = 150_000
 _BYTES = 24 << 20
@@ -23,7 +23,7 @@ _NO_END: Final = b"\0"
 async def sample_quickly(member: MemberClient, keyspace: Keyspace) -> LiveSample:
     """Sample all keys. The sample is empty if that fails or reaches a limit."""
     with suppress(EtcdError, TimeoutError, _LimitReached):
-        async with asyncio.timeout(SECONDS):
+        async with asyncio.timeout(QUICK_SAMPLE_SECONDS):
             return await sample_live(cast("MemberClient", _LimitedMember(member)), keyspace)
     return LiveSample()
 

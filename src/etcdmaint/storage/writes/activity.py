@@ -1,7 +1,7 @@
 """Watches all of etcd, and counts the writes by resource, namespace and writer.
 
-`follow` keeps one watch on one member, and feeds an `Activity`. If counting takes more than a quarter of a
-core, the watch pauses, and begins anew at the newest revision if it is too far behind. `Activity.share` then
+`follow` keeps one watch on one member, and feeds an `WriteActivity`. If counting takes more than a quarter of a
+core, the watch pauses, and begins anew at the newest revision if it is too far behind. `WriteActivity.share_seen` then
 says how much was seen, which is known because revisions are numbered without gaps.
 
 A *group* is the objects of one resource, namespace and writer. The *writer* is the client that wrote an object
@@ -20,10 +20,10 @@ from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace, printable_text
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, WatchBatch, common_prefix
-from etcdmaint.storage.groups import By, Group, Grouper
+from etcdmaint.storage.groups import Group, GroupBy, Grouper
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.scan import EVERYTHING, MOST_FAILURES, PASSING
-from etcdmaint.storage.source import ClusterSource
+from etcdmaint.storage.scan import ALL_KEYS, MAX_FAILURES, TRANSIENT_ERRORS
+from etcdmaint.storage.source import ReaderSource
 from etcdmaint.storage.writes.watch_cost import affordable_revisions, present_revision
 
 DELETED: Final = "(deleted)"
@@ -80,10 +80,10 @@ def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
     )
 
 
-class Activity:
+class WriteActivity:
     """Counts changes by group, in bounded memory.
 
-    `counted` is the number of revisions that were seen; others may have been skipped. `fault` says why the
+    `seen_revisions` is the number of revisions that were seen; others may have been skipped. `fault` says why the
     watch is interrupted, or is "".
     """
 
@@ -91,7 +91,7 @@ class Activity:
         self.keyspace = object_reader.keyspace
         self.groups: dict[Group, GroupWrites] = {}
         self.fault = ""
-        self.grown = 0.0
+        self.net_new_bytes = 0.0
         """Bytes of new objects, less those of deleted ones, taken to be as large as others."""
         self.clock = clock
         self._since = clock.monotonic()
@@ -100,8 +100,8 @@ class Activity:
         self._keys = 0
         self._mean_size = 0.0
         # `_revisions` are all that were written meanwhile, seen or skipped.
-        self.counted = self._revisions = 0.0
-        self._grouper = Grouper(object_reader, By.WRITER)
+        self.seen_revisions = self._revisions = 0.0
+        self._grouper = Grouper(object_reader, GroupBy.WRITER)
 
     @property
     def seconds(self) -> float:
@@ -109,24 +109,24 @@ class Activity:
         return self.clock.monotonic() - self._since
 
     @property
-    def share(self) -> float:
+    def share_seen(self) -> float:
         """How much of what was written has been seen, from 0 to 1."""
-        return self.counted / self._revisions if self._revisions else 1.0
+        return self.seen_revisions / self._revisions if self._revisions else 1.0
 
     @property
-    def scale(self) -> float:
+    def count_to_rate_factor(self) -> float:
         """The factor that turns a count into a rate per second, allowing for skipped revisions."""
-        return 1 / max(self.seconds * self.share, 0.001)
+        return 1 / max(self.seconds * self.share_seen, 0.001)
 
     @property
     def writes_per_second(self) -> float:
         """The estimated writes per second of all groups."""
-        return self.scale * sum(count.writes for count in self.groups.values())
+        return self.count_to_rate_factor * sum(count.writes for count in self.groups.values())
 
     @property
     def bytes_per_second(self) -> float:
         """The estimated bytes per second that all groups write."""
-        return self.scale * sum(count.bytes for count in self.groups.values())
+        return self.count_to_rate_factor * sum(count.bytes for count in self.groups.values())
 
     def next_revision(self, newest: int) -> int:
         """Return the revision at which the next watch starts, or 0 to start at the present.
@@ -149,7 +149,7 @@ class Activity:
             if revision > self.last:
                 self._revisions += revision - self.last if self.last else 1
                 self.last = revision
-                self.counted += 1
+                self.seen_revisions += 1
             group = self._grouper.group(entry)
             if version == 0:
                 group = Group(group.resource, group.namespace, DELETED)
@@ -160,11 +160,11 @@ class Activity:
             size = len(key) + len(value)
             count.add(size)
             if version == 0:
-                self.grown -= self._mean_size
+                self.net_new_bytes -= self._mean_size
             else:
                 # A moving average over about 100 writes. Version 1 is a new key.
                 self._mean_size += (size - self._mean_size) / 100 if self._mean_size else size
-                self.grown += size if version == 1 else 0
+                self.net_new_bytes += size if version == 1 else 0
             if key_writes := count.keys.get(key):
                 key_writes.add(size)
             elif self._keys < _MOST_KEYS:
@@ -174,9 +174,9 @@ class Activity:
     def fade(self, left: float) -> None:
         """Multiply all counts by `left`, a share from 0 to 1, so that old writes count less and less."""
         self._since = self.clock.monotonic() - left * self.seconds
-        self.counted *= left
+        self.seen_revisions *= left
         self._revisions *= left
-        self.grown *= left
+        self.net_new_bytes *= left
         for count in self.groups.values():
             for each in (count, *count.keys.values()):
                 each.fade(left)
@@ -190,8 +190,8 @@ class Activity:
 
 
 async def follow(
-    source: ClusterSource,
-    activity: Activity,
+    source: ReaderSource,
+    activity: WriteActivity,
     *,
     start_revision: int = 0,
     last_revision: float = math.inf,
@@ -208,9 +208,7 @@ async def follow(
         try:
             reader = await source.reader()
             while activity.last < last_revision:
-                async with reader.client.watch(
-                    *EVERYTHING, start_revision=start_revision
-                ) as changes:
+                async with reader.client.watch(*ALL_KEYS, start_revision=start_revision) as changes:
                     begun = True
                     failures = 0
                     activity.fault = ""
@@ -223,11 +221,11 @@ async def follow(
                 start_revision = activity.next_revision(newest)
                 if not start_revision:
                     activity.skip_to(int(min(newest, last_revision)))
-        except PASSING as error:
+        except TRANSIENT_ERRORS as error:
             failures += 1
             # The error is transient: during an election, no member is fit to be read from. So retry, as a scan
             # does, unless no watch has ever begun or the failures go on.
-            if not begun or failures > MOST_FAILURES:
+            if not begun or failures > MAX_FAILURES:
                 raise
             activity.fault = str(error)
             start_revision = 0
@@ -237,7 +235,7 @@ async def follow(
 async def _count_for_a_while(
     member: MemberClient,
     changes: AsyncIterator[WatchBatch],
-    activity: Activity,
+    activity: WriteActivity,
     last_revision: float,
 ) -> float:
     """Count changes until that has used up one second's CPU share. Return the rest of that second.

@@ -7,11 +7,11 @@ from typing import Final
 
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage.scan import EVERYTHING
+from etcdmaint.storage.scan import ALL_KEYS
 from etcdmaint.storage.writes.watch_cost import affordable_revisions
 
-MOST_BYTES: Final = 8 << 20
-MOST_REVISIONS: Final = 1000
+MAX_CHANGE_BYTES: Final = 8 << 20
+MAX_CHANGE_REVISIONS: Final = 1000
 _FIRST_REVISIONS: Final = 4
 # What a change takes in memory beside its key and value. One revision can delete a million keys.
 _OVERHEAD_BYTES: Final = 200
@@ -29,7 +29,7 @@ async def latest_changes(
     744 revisions of any size. A `bounded` reading takes over thirty steps that etcd can afford. It needs the
     member's present `head`, and also yields what is written meanwhile, since etcd loads that too.
     """
-    max_revisions = min(MOST_REVISIONS, revisions)
+    max_revisions = min(MAX_CHANGE_REVISIONS, revisions)
     number = _FIRST_REVISIONS
     while max_revisions > 0:
         first = head - min(number, max_revisions) + 1
@@ -38,11 +38,14 @@ async def latest_changes(
             changes = await _read_at_once(member, first)
             size = _bytes(changes)
             step = min(step, affordable_revisions(size))
-            is_enough = size >= MOST_BYTES or changes[-1].mod_revision - first + 1 >= MOST_REVISIONS
+            is_enough = (
+                size >= MAX_CHANGE_BYTES
+                or changes[-1].mod_revision - first + 1 >= MAX_CHANGE_REVISIONS
+            )
         else:
             changes = await _read(member, first, head)
             # The next step reads four times as many revisions, which could exceed the limit.
-            is_enough = 5 * _bytes(changes) > MOST_BYTES
+            is_enough = 5 * _bytes(changes) > MAX_CHANGE_BYTES
         yield changes
         if is_enough or number >= max_revisions:
             return
@@ -51,7 +54,7 @@ async def latest_changes(
 
 async def _read_at_once(member: MemberClient, first: int) -> list[KeyValue]:
     """Read etcd's first batch, of up to 1,000 revisions. Fragments would cost it the square of their keys."""
-    async with member.watch(*EVERYTHING, start_revision=first) as batches:
+    async with member.watch(*ALL_KEYS, start_revision=first) as batches:
         while not (events := (await anext(batches)).events):
             continue
     return [event.kv for event in events]
@@ -61,12 +64,12 @@ async def _read(member: MemberClient, first: int, last: int) -> list[KeyValue]:
     """Read the changes from revision `first` to `last`, or until they take MOST_BYTES."""
     changes = list[KeyValue]()
     size = 0
-    async with member.watch(*EVERYTHING, start_revision=first, fragment=True) as batches:
+    async with member.watch(*ALL_KEYS, start_revision=first, fragment=True) as batches:
         async for batch in batches:
             entries = [event.kv for event in batch.events]
             changes += (entry for entry in entries if entry.mod_revision <= last)
             size += _bytes(entries)
-            if size >= MOST_BYTES or any(entry.mod_revision >= last for entry in entries):
+            if size >= MAX_CHANGE_BYTES or any(entry.mod_revision >= last for entry in entries):
                 break
     return changes
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.storage.value_faults import REQUEST_LIMIT
+from etcdmaint.storage.value_faults import REQUEST_LIMIT_BYTES
 
 # etcd holds them twice: as events, and as the answer.
 _MAX_LOADED_BYTES: Final = 48 << 20
@@ -22,7 +22,7 @@ def affordable_revisions(known_bytes: int = 0) -> int:
     Each counts as the largest request that etcd accepts by default: 48 MiB / 1.5 MiB gives 32 revisions.
     Only a deletion of a range, or the end of a lease, can make a larger revision.
     """
-    return max(_MAX_LOADED_BYTES - known_bytes, 0) // REQUEST_LIMIT
+    return max(_MAX_LOADED_BYTES - known_bytes, 0) // REQUEST_LIMIT_BYTES
 
 
 async def present_revision(member: MemberClient) -> int:

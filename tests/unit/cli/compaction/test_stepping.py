@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.cli.compaction import stepping
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.etcd.target import Target
-from etcdmaint.storage.scan import MOST_FAILURES
+from etcdmaint.storage.scan import MAX_FAILURES
 from tests.unit.clock import FakeClock
 from tests.unit.storage.fake_etcd import FakeEtcd
 
@@ -61,7 +61,7 @@ async def test_members_that_differ_before_or_after_the_wait_are_not_compacted(st
 
 
 async def test_failed_steps_are_repeated_for_as_long_as_they_make_progress(steps):
-    faults = [MemberUnreachable("down")] * 2 * MOST_FAILURES
+    faults = [MemberUnreachable("down")] * 2 * MAX_FAILURES
     steps.faults, steps.gain = list(faults), 1
     await compact()
     assert not steps.faults

@@ -201,8 +201,12 @@ def test_a_portion_waits_for_the_maintenance_lock(operator):
 
 
 def test_written_bytes_count_toward_the_rate(operator, monkeypatch):
-    story, spend = operator.story, Scanner.spend
-    monkeypatch.setattr(Scanner, "spend", lambda it, size: story.append(size) or spend(it, size))
+    story, charge_rate_limit = operator.story, Scanner.charge_rate_limit
+    monkeypatch.setattr(
+        Scanner,
+        "charge_rate_limit",
+        lambda it, size: story.append(size) or charge_rate_limit(it, size),
+    )
     migrate(operator, BLOCKED, BLOCKED, COMPLETE)
     assert story[story.index("write") - 1] in range(len(FRAME), 2 * len(FRAME))
 

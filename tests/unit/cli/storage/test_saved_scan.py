@@ -7,14 +7,14 @@ import pytest
 
 from etcdmaint.cli.storage.saved_scan import read_earlier
 from etcdmaint.errors import InvalidInput
-from etcdmaint.storage.groups import By, Group
+from etcdmaint.storage.groups import Group, GroupBy
 
 
 def read(tmp_path, **changes):
     row = {"resource": "pods", "namespace": "", "owner": "", "bytes": 7} | changes
     document = {"by": "resource", "member": "a", "groups": [row]}
     (path := tmp_path / "scan.json").write_text(json.dumps(document))
-    return read_earlier(path, By.RESOURCE)
+    return read_earlier(path, GroupBy.RESOURCE)
 
 
 def test_a_row_is_read(tmp_path):

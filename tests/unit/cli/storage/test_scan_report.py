@@ -190,5 +190,5 @@ def test_the_progress_gives_the_work_and_no_time(monkeypatch, keys):
     monkeypatch.setattr(
         console, "ProgressLine", lambda line: Mock(shown=lambda: lines.append(line()))
     )
-    watched(ScanProgress(keys=keys, bytes=2 << 20, expected=2000))
+    watched(ScanProgress(keys=keys, bytes=2 << 20, expected_keys=2000))
     assert re.fullmatch(rf"{keys} of about 2000 keys, 2Mi, \S+/s", lines[0])

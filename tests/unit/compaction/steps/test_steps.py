@@ -15,7 +15,7 @@ from etcdmaint.compaction.steps.stepped import SteppedCompaction
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.storage.room.adjacent_values import AdjacentValues
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 from tests.unit.compression.objects import entry
 
 MIB, GIB = 1 << 20, 1 << 30
@@ -80,15 +80,17 @@ def test_values_that_lie_far_apart_are_not_copied_at_once(apart, at_once):
     beside = AdjacentValues(compacted=1, revision=21 * apart)
     beside.take(large(n * apart) for n in range(1, 21))
     assert beside.sizes(0).count == 20
-    assert beside.densest(0) == at_once * size_of(large(2))
+    assert beside.peak_copied_bytes(0) == at_once * entry_file_bytes(large(2))
 
 
 def test_only_values_near_a_deleted_revision_count():
     beside = AdjacentValues(compacted=100, revision=200)
-    beside.take_before(map(large, range(2, 101)))
+    beside.add_compacted_keys(map(large, range(2, 101)))
     # Revisions 151 and 152 deleted the keys of 50 and 150.
     beside.take(large(each) for each in range(2, 201) if each not in (50, 150, 151, 152))
-    assert beside.sizes(deleted_keys=2) == ValueSizes.from_size_counts([(size_of(large(2)), 12)])
+    assert beside.sizes(deleted_keys=2) == ValueSizes.from_size_counts(
+        [(entry_file_bytes(large(2)), 12)]
+    )
 
 
 @pytest.mark.parametrize(("version", "deleted", "count"), [(1, 0, 0), (100, 0, 200), (1, 100, 200)])
@@ -97,7 +99,7 @@ def test_transactions_count_only_if_they_may_have_lost_a_key(version, deleted, c
     beside.take(large(each) for each in range(2, 102) for _ in range(2))
     small = entry(b"s", b"", version=version, revision=101)
     beside.take([small._replace(create_revision=2 if version > 1 else 101)])
-    assert dict(beside.sizes(deleted).size_counts).get(size_of(large(2)), 0) == count
+    assert dict(beside.sizes(deleted).size_counts).get(entry_file_bytes(large(2)), 0) == count
 
 
 @pytest.mark.parametrize(("quota", "readings"), [(24 * MIB, 3), (2 * GIB, 1)])

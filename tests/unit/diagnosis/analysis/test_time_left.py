@@ -10,7 +10,7 @@ from etcdmaint.diagnosis.analysis.time_left import BY_OPERATOR, time_left
 from etcdmaint.diagnosis.model.pace import GrowthSigns, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.writes.activity import Activity
+from etcdmaint.storage.writes.activity import WriteActivity
 from tests.unit.diagnosis.diagnosing import member
 from tests.unit.diagnosis.paces import Stopwatch
 
@@ -23,7 +23,7 @@ def left(size, in_use, **hours):
         cluster_id=1, members=(member(size=size, in_use=in_use),), alarms=(), lock=None, lock_error=None,
         read_error=None, history=None, compacted_at=None, compaction="", forecast=forecast,
     )  # fmt: skip
-    idle = Activity(Stopwatch(), ObjectReader(Keyspace()))
+    idle = WriteActivity(Stopwatch(), ObjectReader(Keyspace()))
     return time_left(report, pace_of(report, idle, GrowthSigns()), idle.seconds)
 
 

@@ -14,7 +14,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Facts, State
 from etcdmaint.diagnosis.measuring.counts import with_live
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.usage import Usage
+from etcdmaint.storage.usage import SpaceByOwner
 from tests.unit.compression import objects
 from tests.unit.diagnosis.diagnosing import FLAGS, MIB, member
 
@@ -24,7 +24,7 @@ WIDGET = b'{"apiVersion":"a.io/v1","kind":"W","metadata":{"managedFields":[{"man
 
 
 def diagnosed(values, encryption=None, *, beside=WRITTEN, **facts):
-    usage = Usage(ObjectReader(Keyspace(), encryption))
+    usage = SpaceByOwner(ObjectReader(Keyspace(), encryption))
     for key, value in {b"/registry/pods/shop/other": beside, **values}.items():
         usage.add(objects.entry(key, value))
     return conclude(

@@ -24,7 +24,7 @@ from etcdmaint.diagnosis.remedies.writers import stop_writer_step
 from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.compacted import judge_history
-from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.groups import GroupBy, Grouper
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.sampling import soak
 from tests.unit.compression import objects
@@ -602,7 +602,7 @@ def test_a_deletion_counts_for_the_writer_of_the_deleted_value():
     value = KeyValue(key, objects.protobuf(size=20, more=objects.managed("amber")), 1, 2, 2)
     deletion = KeyValue(key, b"", 0, 0, 3)
     object_reader = ObjectReader(Keyspace())
-    rounds = Rounds(Grouper(object_reader, By.WRITER))
+    rounds = Rounds(Grouper(object_reader, GroupBy.WRITER))
     rounds.add([(value, 10), (deletion, 10)])
     rows = evidence.of_old(
         rounds.sample, rounds.bytes, object_reader, is_of_deletion=lambda _: False

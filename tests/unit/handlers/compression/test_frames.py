@@ -52,7 +52,7 @@ class Cluster(Scene):
             self.etcd.write(markers_prefix("/registry") + name.encode(), b"")
         it = frames.FrameState(Mock(), {})
         keys = await read_keys(self.etcd, "/registry")
-        return (await self.frames._update_markers(it, self.etcd, keys)).marked
+        return (await self.frames._update_markers(it, self.etcd, keys)).marked_resources
 
 
 @pytest.fixture(autouse=True)

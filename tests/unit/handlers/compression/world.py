@@ -161,7 +161,7 @@ class World:
         return []
 
     async def _keys(self, _, prefix):
-        return GatewayKeys(prefix, rewritten=self.rewritten, revision=self.revision)
+        return GatewayKeys(prefix, last_rewrite_revision=self.rewritten, revision=self.revision)
 
     async def _unproven(self, *_: Any, **__: Any) -> str:
         return self.unproven

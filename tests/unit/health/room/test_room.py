@@ -11,7 +11,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import RaftLog
 from etcdmaint.health.room import fit as room
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes
-from etcdmaint.storage.savings import Fill, forecast_file
+from etcdmaint.storage.savings import FullestMemberSizes, forecast_file
 from tests.unit.health.observations import status
 
 MB, MIB, GIB = 10**6, 1 << 20, 1 << 30
@@ -50,7 +50,12 @@ def test_a_step_is_the_largest_whose_copies_fit(values, free, wanted, snapshot):
 def test_an_estimate_says_what_a_migration_will_find(values, written, number):
     usage = QuotaUsage(GIB, 2 * GIB, GIB, values)
     forecast = forecast_file(
-        Fill(GIB, GIB, 2 * GIB), live=GIB, written=written, then=GIB, values=number, sizes=values
+        FullestMemberSizes(GIB, GIB, 2 * GIB),
+        live=GIB,
+        written=written,
+        then=GIB,
+        values=number,
+        sizes=values,
     )
     assert forecast.fits == room.has_room(usage, written, number)
 

@@ -13,12 +13,12 @@ from etcdmaint.purge.deletion.compaction_count import (
 )
 from etcdmaint.purge.deletion.portions import PendingDeletion, PortionedPurge, PurgeEnd
 from etcdmaint.storage.room.neighbors import Neighbors
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 from tests.unit.clock import FakeClock
 from tests.unit.compression.objects import entry
 
 QUOTA, VALUE = 16 << 20, bytes(16_000)
-SIZE = size_of(entry(b"k", VALUE))
+SIZE = entry_file_bytes(entry(b"k", VALUE))
 # A wait beside which nothing else counts, so that a time tells the number of compactions.
 DAY = 86_400
 
@@ -64,7 +64,7 @@ class Among(Store):
     """For each object, one value stays. Those lie between the objects, or before all of them."""
 
     STAYING = bytes(12_000)
-    OTHER = size_of(entry(b"k", STAYING))
+    OTHER = entry_file_bytes(entry(b"k", STAYING))
 
     def __init__(self, quota, share, *, are_between):
         super().__init__(0)
@@ -130,9 +130,9 @@ def test_a_purge_that_gains_no_room_leaves_half_of_the_rest(store, end):
 def test_only_values_near_the_deleted_ones_are_copied():
     neighbors, large = Neighbors(range(0, 200, 2)), entry(b"k", bytes(500_000), revision=101)
     neighbors.take([large])
-    assert neighbors.copied(0, 40) < size_of(large) < neighbors.copied(40, 60)
+    assert neighbors.copied(0, 40) < entry_file_bytes(large) < neighbors.copied(40, 60)
     # The objects between them are gone by then.
-    assert size_of(large) < neighbors.copied(60, 80) < 2 * size_of(large)
+    assert entry_file_bytes(large) < neighbors.copied(60, 80) < 2 * entry_file_bytes(large)
 
 
 def test_the_copies_of_a_round_fit_without_the_pages_that_earlier_rounds_have_freed():

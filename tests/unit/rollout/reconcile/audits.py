@@ -22,7 +22,11 @@ def audit(revision=9, **fields):
 
 
 def keys(*marked, rewritten=0):
-    return {"gateway_keys": GatewayKeys("/registry", marked=frozenset(marked), rewritten=rewritten)}
+    return {
+        "gateway_keys": GatewayKeys(
+            "/registry", marked_resources=frozenset(marked), last_rewrite_revision=rewritten
+        )
+    }
 
 
 def encrypted(*names):

@@ -18,7 +18,7 @@ from etcdmaint.health.room.fit import (
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout.rewrite.worklist import Worklist
-from etcdmaint.storage.scan import EVERYTHING
+from etcdmaint.storage.scan import ALL_KEYS
 
 MIB = 1 << 20
 QUOTA = 2 << 30
@@ -35,7 +35,7 @@ def stored(revision, size):
     return SimpleNamespace(mod_revision=revision, key=b"", value=range(size))
 
 
-def worklist(number, size, span=EVERYTHING):
+def worklist(number, size, span=ALL_KEYS):
     """Values that lie side by side, and keep their size."""
     work = Worklist([span])
     work.take([stored(at, size) for at in range(number)])
@@ -177,7 +177,7 @@ def test_unread_neighbors_count_as_the_largest_values():
 
 
 def test_a_value_that_stays_on_a_page_has_the_whole_page_copied():
-    work = Worklist([EVERYTHING])
+    work = Worklist([ALL_KEYS])
     work.take([stored(at, 1800) for at in range(2000)])
     work.add(PendingValue(at, b"%d" % at, 0) for at in range(0, 2000, 2))
     empty = usage(0.1, 0.9)

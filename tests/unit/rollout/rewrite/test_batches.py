@@ -15,8 +15,8 @@ from etcdmaint.rollout.rewrite.batch_plan import forecast_batches, is_worth_defr
 from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout.rewrite.in_etcd import Goal, RewritePass, Rewriter
 from etcdmaint.rollout.rewrite.worklist import Worklist
-from etcdmaint.storage.scan import EVERYTHING, Scanner, ScanProgress
-from etcdmaint.storage.source import ClusterSource
+from etcdmaint.storage.scan import ALL_KEYS, Scanner, ScanProgress
+from etcdmaint.storage.source import ReaderSource
 from tests.unit.cli.compressed_pods import FRAME, KEY
 from tests.unit.storage.fake_etcd import FakeEtcd
 from tests.unit.storage.memory import Alone
@@ -35,7 +35,7 @@ class File:
     def __init__(self, shape, fill):
         pairs = shape * int(fill * QUOTA / sum(old for old, _ in shape))
         self.sizes = {at: old for at, (old, _) in enumerate(pairs)}
-        self.work = Worklist([EVERYTHING])
+        self.work = Worklist([ALL_KEYS])
         self.work.take(
             [
                 SimpleNamespace(mod_revision=at, key=b"", value=range(old))
@@ -195,7 +195,7 @@ async def test_a_rewriter_that_has_found_no_room_writes_the_value_in_a_later_pas
     etcd.write(KEY, FRAME)
     etcd.fill(0.1, file=0.96)
     scanner = Scanner(
-        ClusterSource(etcd),
+        ReaderSource(etcd),
         clock=SystemClock(),
         lock=Alone(),
         bytes_per_second=None,

@@ -52,15 +52,15 @@ async def test_a_policy_that_may_have_been_written_keeps_its_lease(etcd, fault, 
     with pytest.raises(fault):
         await publish(etcd, "configmaps")
     assert len(etcd.leases) == leases
-    assert "configmaps" in (await read_keys(etcd, PREFIX)).marked
+    assert "configmaps" in (await read_keys(etcd, PREFIX)).marked_resources
 
 
 async def test_a_marker_goes_only_if_nothing_was_compressed_since_the_scan_began(etcd):
     for keys in (await publish(etcd), await publish(etcd, "pods")):
         await unmark(etcd, keys, "pods")
-        assert (await read_keys(etcd, PREFIX)).marked == {"pods"}
+        assert (await read_keys(etcd, PREFIX)).marked_resources == {"pods"}
     await unmark(etcd, await publish(etcd), "pods")
-    assert not (await read_keys(etcd, PREFIX)).marked
+    assert not (await read_keys(etcd, PREFIX)).marked_resources
 
 
 async def test_stopping_one_resource_keeps_the_policy_of_a_paused_one(etcd):

@@ -1,10 +1,10 @@
 """The margins of the loop that all writes share. The fake etcd is one number: its room."""
 
 from etcdmaint.health.room.fit import QuotaUsage
-from etcdmaint.storage.room.portions import Portions
+from etcdmaint.storage.room.portions import PortionWriter
 
 
-class Writer(Portions):
+class Writer(PortionWriter):
     """Items are their sizes. `story` has the bytes of each portion, and "?" for each measurement."""
 
     def __init__(self, room):

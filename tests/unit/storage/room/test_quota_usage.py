@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.storage.room.quota_usage import usage_of
+from etcdmaint.storage.room.quota_usage import quota_usage_from_statuses
 from tests.unit.health.observations import status
 
 
@@ -17,7 +17,9 @@ def sizes(member_id, in_use, file, quota):
 @pytest.mark.parametrize("order", [(1, 2, 3), (3, 1, 2), (2, 3, 1)])
 async def test_the_fullest_member_and_the_least_room_in_any_file_count(order):
     found = {1: sizes(1, 60, 60, 100), 2: sizes(2, 10, 95, 100), 3: sizes(3, 90, 90, 200)}
-    usage = await usage_of(Mock(), {each: found[each] for each in order}, None, volumes=None)
+    usage = await quota_usage_from_statuses(
+        Mock(), {each: found[each] for each in order}, None, volumes=None
+    )
     assert (usage.in_use, usage.quota, usage.bytes_below_quota) == (60, 100, 5)
 
 
@@ -27,7 +29,7 @@ async def test_the_fullest_member_and_the_least_room_in_any_file_count(order):
 )
 async def test_a_member_without_metrics_does_not_get_the_quota_of_another(page, stated, quota):
     cluster = Mock(metrics=AsyncMock(return_value=page))
-    measuring = usage_of(
+    measuring = quota_usage_from_statuses(
         cluster, {1: sizes(1, 60, 60, 100), 2: sizes(2, 60, 60, 0)}, stated, volumes=None
     )
     if quota:

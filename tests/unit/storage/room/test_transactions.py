@@ -5,7 +5,7 @@ import pytest
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.room.adjacent_values import AdjacentValues
 from etcdmaint.storage.room.neighbors import Neighbors
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.usage import entry_file_bytes
 
 
 @pytest.mark.parametrize("deleted", [1, 150, 1001, 2000])
@@ -17,9 +17,9 @@ def test_a_round_leaves_the_room_that_its_compaction_asks_for(deleted):
     planned = Neighbors(each.mod_revision for each in objects)
     planned.take(store)
     asked = AdjacentValues(50, 50 + deleted)
-    asked.take_before(store)
+    asked.add_compacted_keys(store)
     asked.take(set(store) - set(objects[:deleted]))
-    between = deleted // 10 * size_of(store[0])
+    between = deleted // 10 * entry_file_bytes(store[0])
     assert between < asked.sizes(deleted).total_bytes <= planned.copied(0, deleted)
     # One transaction, and the ends of two others.
-    assert asked.sizes(deleted).total_bytes <= between + (110 + 2 * 32) * size_of(store[0])
+    assert asked.sizes(deleted).total_bytes <= between + (110 + 2 * 32) * entry_file_bytes(store[0])

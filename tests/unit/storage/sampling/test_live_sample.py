@@ -59,7 +59,7 @@ async def test_a_large_ordinary_store_has_such_a_range_with_90_percent_in_use(sc
     for seed in range(seeds):
         store = Ranges(ordinary_store(seed, scale))
         real = packed(store)
-        least, _, most = (await sample_live(store, Keyspace())).size.within(real * 90 // 85)
+        least, _, most = (await sample_live(store, Keyspace())).size.capped_at(real * 90 // 85)
         assert least <= real <= most
         assert most - least <= widest * real / 0.85
 
@@ -191,8 +191,12 @@ async def test_the_namespace_and_the_writer_are_those_of_most_bytes_and_not_of_m
 
     store.entry = written
     (found,) = await sample(store, ObjectReader(Keyspace()))
-    assert (found.group.namespace, found.group.by, found.in_group) == ("releases", "releases", 800)
-    assert found.group_bytes == pytest.approx(800 * 100_000, rel=0.05)
+    assert (found.group.namespace, found.group.by, found.values_in_namespace) == (
+        "releases",
+        "releases",
+        800,
+    )
+    assert found.namespace_bytes == pytest.approx(800 * 100_000, rel=0.05)
 
 
 async def test_a_prefix_is_not_judged_by_the_small_objects_that_sort_first():
@@ -207,8 +211,8 @@ async def test_a_prefix_is_not_judged_by_the_small_objects_that_sort_first():
 
 
 def test_the_bytes_in_use_only_bound_a_range_from_above():
-    assert ByteRange(50, 70, 90).within(80) == (50, 70, 80)
-    assert ByteRange(50, 70, 90).within(1000) == (50, 70, 90)
+    assert ByteRange(50, 70, 90).capped_at(80) == (50, 70, 80)
+    assert ByteRange(50, 70, 90).capped_at(1000) == (50, 70, 90)
 
 
 async def test_a_flood_of_secrets_is_not_counted_again_for_each_page_of_a_list():

@@ -9,7 +9,7 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import Group
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes import activity as module
-from etcdmaint.storage.writes.activity import DELETED, Activity, common_name
+from etcdmaint.storage.writes.activity import DELETED, WriteActivity, common_name
 from tests.unit.clock import FakeClock
 from tests.unit.compression import objects
 
@@ -22,19 +22,19 @@ def batch(*revisions: int, key: bytes = b"/registry/pods/a/p", version: int = 2)
 
 
 @pytest.fixture
-def activity() -> Activity:
-    return Activity(FakeClock(), ObjectReader(Keyspace()))
+def activity() -> WriteActivity:
+    return WriteActivity(FakeClock(), ObjectReader(Keyspace()))
 
 
-def test_revisions_that_are_missing_were_not_seen(activity: Activity) -> None:
-    assert activity.share == 1
+def test_revisions_that_are_missing_were_not_seen(activity: WriteActivity) -> None:
+    assert activity.share_seen == 1
     activity.add(batch(10, 11, 12))
-    assert activity.share == 1
+    assert activity.share_seen == 1
     activity.add(batch(19, 20))
-    assert activity.share == pytest.approx(5 / 11)
+    assert activity.share_seen == pytest.approx(5 / 11)
 
 
-def test_a_writer_has_its_objects_and_a_deletion_has_no_writer(activity: Activity) -> None:
+def test_a_writer_has_its_objects_and_a_deletion_has_no_writer(activity: WriteActivity) -> None:
     activity.add(batch(1, 2, 3))
     activity.add(batch(4, key=b"/registry/pods/a/q", version=1))
     activity.add([KeyValue(b"/registry/pods/a/q", b"", 0, 0, 5)])
@@ -42,19 +42,19 @@ def test_a_writer_has_its_objects_and_a_deletion_has_no_writer(activity: Activit
     writes = {key: count.writes for key, count in activity.groups[POD].keys.items()}
     assert writes == {b"/registry/pods/a/p": 3, b"/registry/pods/a/q": 1}
     assert activity.groups[Group("pods", "a", DELETED)].writes == 1
-    assert activity.grown == pytest.approx(0, abs=1), "one came, and one went"
+    assert activity.net_new_bytes == pytest.approx(0, abs=1), "one came, and one went"
 
 
-def test_what_was_long_ago_is_forgotten(activity: Activity) -> None:
+def test_what_was_long_ago_is_forgotten(activity: WriteActivity) -> None:
     activity.add(batch(*range(1, 101)))
     for _ in range(40):
         activity.fade(0.8)
     assert activity.groups == {}
-    assert activity.share == 1
+    assert activity.share_seen == 1
 
 
 def test_any_number_of_keys_and_groups_takes_no_more_memory(
-    activity: Activity, monkeypatch: pytest.MonkeyPatch
+    activity: WriteActivity, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(module, "_MAX_GROUPS", 50)
     monkeypatch.setattr(module, "_MOST_KEYS", 100)

@@ -9,7 +9,7 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.writes.activity import Activity, follow
+from etcdmaint.storage.writes.activity import WriteActivity, follow
 from etcdmaint.storage.writes.latest_changes import latest_changes
 from tests.unit.storage.fake_etcd import FakeEtcd
 
@@ -108,9 +108,9 @@ async def test_top_skips_what_it_is_far_behind_for_long_and_says_so(missed, wait
 
     member.batches = batches
     clock = SimpleNamespace(monotonic=lambda: now[0], sleep=sleep)
-    activity = Activity(clock, ObjectReader(Keyspace()))
+    activity = WriteActivity(clock, ObjectReader(Keyspace()))
     await follow(
         SimpleNamespace(reader=reader), activity, last_revision=member.revision + missed + 3
     )
     assert member.loads == [0] * watches
-    assert activity.share == seen / (missed + 3)
+    assert activity.share_seen == seen / (missed + 3)
