@@ -27,13 +27,13 @@ CROWD = int(os.environ.get("ETCDMAINT_CROWD", "10"))
 """More objects than the eight that the operator works on at once. `make bench` takes 100."""
 # What tests need not wait for; what each of them is about it sets itself.
 QUICK: dict[str, Any] = {
-    "gate_interval": 0.5,
+    "longest_retry_interval": 0.5,
     "queue_interval": 0.2,
     "rpc_timeout": 5.0,
     "metrics_timeout": 5.0,
     "idle_interval": 0.1,
-    "missing_grace": 2.0,
-    "note_after": 1.0,
+    "missing_cluster_grace": 2.0,
+    "record_wait_after": 1.0,
 }
 _RULES = re.compile(
     r'define "etcdmaint\.(?:watch|secret|compression)Rules" -}}\n(.*?)\{\{- end', re.DOTALL

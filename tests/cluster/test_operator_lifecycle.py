@@ -63,7 +63,7 @@ def test_deleting_a_run_that_waits_returns_at_once(
     etcd.leader()
     connect(plane, namespace, etcd)
     # Longer than the test waits for anything.
-    start_operator(timing={"quick_interval": 600.0, "gate_interval": 600.0})
+    start_operator(timing={"quick_interval": 600.0, "longest_retry_interval": 600.0})
     ask(plane, namespace)
 
     until(lambda: waits_for(plane, namespace) == "MemberUnreachable", "it waits")
@@ -434,7 +434,7 @@ def test_a_run_for_a_cluster_that_is_not_there_waits_a_moment_and_fails(
     """A connection that is applied a moment later is found; one that never comes is not."""
     # Ready to be connected to: what takes long must not count.
     etcd = etcd_cluster_factory(size=1)
-    start_operator(timing={"missing_grace": 15.0})
+    start_operator(timing={"missing_cluster_grace": 15.0})
     ask(plane, namespace, name="early")
     ask(plane, namespace, name="never", cluster="nowhere")
     until(lambda: phase_of(plane, namespace, "early") == "Pending", "pending")

@@ -213,7 +213,7 @@ def test_a_tenant_that_uses_every_field_affects_no_other_namespace(
     operator = start_operator(
         namespaces=[namespace, *tenants],
         connection_intervals={"interval": 5.0},
-        timing={"gate_interval": 3.0, "queue_interval": 1.0},
+        timing={"longest_retry_interval": 3.0, "queue_interval": 1.0},
     )
 
     for name in ("own", "own-prefix", "remembered"):

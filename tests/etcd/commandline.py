@@ -53,7 +53,7 @@ def turn(self, turn):
             time.sleep(0.01)
 
 TerminalRun.turn = turn
-run.Timing = partial(run.Timing, gate_keeps=120.0)
+run.Timing = partial(run.Timing, health_check_max_age=120.0)
 main()
 """
 

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from etcdmaint.cli.protection import log_warning
-from etcdmaint.defrag.locking.tickets import leave_to_a_person, read_tickets
+from etcdmaint.defrag.locking.tickets import read_tickets, record_hold
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
 from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk, raft_snapshots
@@ -83,8 +83,8 @@ def test_a_persons_rescue_ends_a_hold_also_if_protection_is_gone(tmp_path, stack
         async with await connect(cluster, timeout=60) as client:
             member = client.client(cluster.members[0].id)
             if holds:
-                await leave_to_a_person(member, await read_tickets(member, timeout=60), timeout=60)
-            return (await read_tickets(member, timeout=60)).left_to_a_person
+                await record_hold(member, await read_tickets(member, timeout=60), timeout=60)
+            return (await read_tickets(member, timeout=60)).hold_is_recorded
 
     assert asyncio.run(is_held(holds=True))
     said = etcdmaint("defrag", "--all", "--wait=0s", endpoints(cluster))

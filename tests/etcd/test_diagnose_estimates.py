@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.defrag.member.turns import TURNS_KEY, encode
 from etcdmaint.storage.writes import activity
 from tests.controlplane.processes import wait_until
@@ -66,7 +66,7 @@ def test_the_announced_block_is_the_one_that_a_dry_run_expects(
     # A commit copies the last page. With large values there, the two commands could see different sizes.
     plant(cluster, ((b"/mill/notes/%d" % n, bytes(200)) for n in range(100)))
     cluster.etcdctl("compact", "--physical", str(member.status().revision))
-    slow = Turn(member_id=1, size=100_000_000, seconds=200.0, finished_at=datetime.now(UTC))
+    slow = PastTurn(member_id=1, size=100_000_000, seconds=200.0, finished_at=datetime.now(UTC))
 
     def is_free():
         # etcd counts freed pages as in use until it writes again.

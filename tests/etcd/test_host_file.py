@@ -12,7 +12,7 @@ import yaml
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.measuring.file_examination import facts_of_file, facts_of_member
 from etcdmaint.errors import InvalidInput
-from etcdmaint.host.known_places import known_place
+from etcdmaint.host.known_places import read_host_profile
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.controlplane.processes import wait_until
@@ -95,7 +95,7 @@ def test_a_full_k3s_without_a_stored_alarm_gets_a_larger_quota(k3s):
 
     drop_in = k3s.command("etcd-arg+").replace("/etc/", f"{k3s.host.root}/etc/")
     subprocess.run(["sh", "-c", drop_in], check=True)
-    quota = known_place("k3s", k3s.host.root).cluster.installer.pending_quota
+    quota = read_host_profile("k3s", k3s.host.root).cluster.installer.pending_quota
     assert quota == 2 * QUOTA
     k3s.member.server.arguments.append(f"--quota-backend-bytes={quota}")
     k3s.member.start()

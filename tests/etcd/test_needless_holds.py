@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcdmaint.defrag.locking.tickets import SUPPLY, leave_to_a_person, read_tickets
+from etcdmaint.defrag.locking.tickets import FULL_TICKET_COUNT, read_tickets, record_hold
 from tests.etcd.commandline import endpoints
 from tests.etcd.dialling import client_of
 from tests.etcd.full_members import fill_with_history
@@ -29,7 +29,7 @@ def tickets(etcd, change=None):
 
 
 async def hold(client):
-    await leave_to_a_person(client, await read_tickets(client, **WAIT), **WAIT)
+    await record_hold(client, await read_tickets(client, **WAIT), **WAIT)
 
 
 def compact(etcd):
@@ -49,9 +49,12 @@ def test_a_hold_that_etcdctl_has_ended_does_not_bind_in_the_next_outage(
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     write_tickets(etcd)
     fill_with_history(etcd)
-    assert tickets(etcd, hold).left_to_a_person
+    assert tickets(etcd, hold).hold_is_recorded
     free_with_etcdctl(etcd)
-    assert (etcdmaint("defrag", endpoints(etcd)).code, tickets(etcd).count) == (0, SUPPLY)
+    assert (etcdmaint("defrag", endpoints(etcd)).code, tickets(etcd).count) == (
+        0,
+        FULL_TICKET_COUNT,
+    )
     fill_with_history(etcd)
     compact(etcd)
     said = etcdmaint("defrag", "--all", "--wait=0s", endpoints(etcd))

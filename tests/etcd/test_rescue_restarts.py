@@ -9,7 +9,7 @@ import pytest
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.defrag.defragment import _SILENT_PEER
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.cluster import ClusterClient
@@ -43,7 +43,7 @@ async def test_etcd_heals_although_a_member_crashes_before_its_turn(
 
     world.on_turn = on_turn
     deps = RunDependencies(
-        request=request(patience=60.0, accept_down=frozenset([last.name] * named)),
+        request=request(wait_limit_seconds=60.0, accept_down=frozenset([last.name] * named)),
         environment=world,
         leadership=world,
         recorder=world,
@@ -53,7 +53,7 @@ async def test_etcd_heals_although_a_member_crashes_before_its_turn(
     )
     reporter = SimpleNamespace(say=print)
     done = await Rescue(deps, history=ManualCompaction(30, 60), reporter=reporter).carry_out(0)
-    assert done.ending is Ending.DONE, done.message
+    assert done.ending is RunOutcome.DONE, done.message
     assert (f"{last.name} is down and was left out" in done.message) == (not returns)
     assert [member.defrag_count() for member in others] == [1, 1]
     others[0].gateway.put(b"again", b"writable")

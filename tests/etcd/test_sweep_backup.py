@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.defrag.notes import NoteReason
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import RunOutcome
 from tests.controlplane.gateway import text
 from tests.controlplane.processes import wait_until
 from tests.etcd.planting import plant
@@ -62,8 +62,8 @@ async def test_no_member_is_blocked_behind_a_backup_at_either_listener(
                     pass
         assert (member.defragmenting(), member.defrag_count()) == (False, 0)
     result = await running
-    assert (result.ending, counts(cluster)) == (Ending.DONE, [1, 1, 1]), result.state.message
-    assert not result.state.noted(NoteReason.POSSIBLE_BACKUP), "a wait has run out"
+    assert (result.ending, counts(cluster)) == (RunOutcome.DONE, [1, 1, 1]), result.state.message
+    assert not result.state.note_texts_for(NoteReason.POSSIBLE_BACKUP), "a wait has run out"
     unsure = "cannot be sure" in result.state.message and "3.6.6" in result.state.message
     assert unsure is (version == "3.6.5")
 
@@ -91,5 +91,5 @@ async def test_a_member_with_constant_large_lists_gets_its_turn(etcd_cluster_fac
         wait_until(reads_overlap, "the lists overlap", 60)
         world = World(target(cluster))
         result = await run(world, timing=replace(QUICK, settle_limit=5.0))
-    assert (result.ending, counts(cluster)) == (Ending.DONE, [1]), result.state.message
+    assert (result.ending, counts(cluster)) == (RunOutcome.DONE, [1]), result.state.message
     assert [each.exception() for each in listers] == [None] * 4

@@ -47,7 +47,7 @@ async def test_a_run_without_patience_awaits_the_compaction_that_makes_its_membe
         monkeypatch.setattr(ClusterClient, "metrics", unread)
     cluster = compacting(etcd_cluster_factory, 7, version)
     world = sweeping.World(sweeping.target(cluster))
-    result = await sweeping.run(world, sweeping.request(patience=0.0))
+    result = await sweeping.run(world, sweeping.request(wait_limit_seconds=0.0))
     assert result.state.defragmented == 1, result.state
     assert cluster.members[0].status().db_size < MIB
     assert (started_rpcs(cluster.members[0], "Compact") == 1) == metrics

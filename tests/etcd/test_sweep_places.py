@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.defrag.admission import RunQueue
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 
@@ -15,7 +15,7 @@ from .sweeping import IMPATIENT, World, request, sweep, target
 
 pytestmark = pytest.mark.etcd
 
-TIMING = replace(IMPATIENT, timeout_floor=3.0, dial_timeout=2.0, tell_again=0.0)
+TIMING = replace(IMPATIENT, timeout_floor=3.0, dial_timeout=2.0, wait_message_interval=0.0)
 ADVICE = "Read the member's log"
 
 
@@ -53,7 +53,7 @@ async def test_a_paused_member_keeps_the_place_unless_it_is_known_to_have_had_me
         seeds = tuple(map(Endpoint.parse, cluster.client_urls))
         port = None if has_metrics else refusing_port
         world = World(target(cluster, seeds=seeds, metrics_port=port), epoch=epoch)
-        queue, asked = RunQueue(limit=1), request(rule=Rule(all=True), unattended=True)
+        queue, asked = RunQueue(limit=1), request(rule=DefragRule(all=True), unattended=True)
         tasks.append(
             asyncio.create_task(sweep(world, asked, queue=queue, timing=TIMING).run(state))
         )

@@ -53,7 +53,7 @@ _OPERATOR = {
     "timing": {
         "timeout_floor": 15.0,
         "lock_margin": 10.0,
-        "gate_interval": 2.5,
+        "longest_retry_interval": 2.5,
         "rpc_timeout": 5.0,
     },
 }

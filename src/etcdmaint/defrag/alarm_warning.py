@@ -21,7 +21,7 @@ from etcdmaint.etcd import offline_commands
 from etcdmaint.health.consistency import DIFFERENCE_REASONS
 
 
-class Blocker(IntEnum):
+class NoSpaceBlocker(IntEnum):
     """Why NOSPACE stays armed. Of several causes, a person deals with the lowest first."""
 
     DAMAGED = auto()
@@ -44,58 +44,58 @@ class Blocker(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class AlarmLeft:
+class NoSpaceLeftArmed:
     """NOSPACE stays armed after a run. `text` is a sentence about that, without its full stop."""
 
-    cause: Blocker
+    cause: NoSpaceBlocker
     text: str
 
-    def after(self, *reasons: str) -> AlarmLeft:
+    def after(self, *reasons: str) -> NoSpaceLeftArmed:
         """Return a copy with the most urgent cause, given that the run fails, or would fail, for `reasons`."""
-        causes = (_BY_REASON.get(reason, Blocker.FAILED) for reason in reasons)
+        causes = (_BY_REASON.get(reason, NoSpaceBlocker.FAILED) for reason in reasons)
         return replace(self, cause=min((self.cause, *causes)))
 
 
 LAST_SEEN: Final = "NOSPACE was armed at the run's last check"
 
 _BY_REASON: Final = {
-    **dict.fromkeys(DIFFERENCE_REASONS, Blocker.DAMAGED),
-    "OutcomeUnknown": Blocker.IN_FLIGHT,
-    "DefragmentationInFlight": Blocker.IN_FLIGHT,
-    "ForeignDefragmentation": Blocker.OTHER_CLIENT,
-    LockLost.reason: Blocker.OTHER_CLIENT,
-    LockHeld.reason: Blocker.OTHER_CLIENT,
-    "ProtectionHolds": Blocker.HOLD,
-    UnsafeEtcdVersion.reason: Blocker.UNSAFE_RELEASE,
-    NoDiskSpace.reason: Blocker.NO_DISK_SPACE,
-    PermissionDenied.reason: Blocker.NO_PERMISSION,
+    **dict.fromkeys(DIFFERENCE_REASONS, NoSpaceBlocker.DAMAGED),
+    "OutcomeUnknown": NoSpaceBlocker.IN_FLIGHT,
+    "DefragmentationInFlight": NoSpaceBlocker.IN_FLIGHT,
+    "ForeignDefragmentation": NoSpaceBlocker.OTHER_CLIENT,
+    LockLost.reason: NoSpaceBlocker.OTHER_CLIENT,
+    LockHeld.reason: NoSpaceBlocker.OTHER_CLIENT,
+    "ProtectionHolds": NoSpaceBlocker.HOLD,
+    UnsafeEtcdVersion.reason: NoSpaceBlocker.UNSAFE_RELEASE,
+    NoDiskSpace.reason: NoSpaceBlocker.NO_DISK_SPACE,
+    PermissionDenied.reason: NoSpaceBlocker.NO_PERMISSION,
 }
 _AGAIN: Final = "Then create a new EtcdDefrag."
 _NEXT_STEPS: Final = {
-    Blocker.DAMAGED: "Do not defragment or disarm: a member's data may be damaged. Run {diagnose}.",
-    Blocker.IN_FLIGHT: "A member may still be defragmenting. Start nothing until {status} shows it idle.",
-    Blocker.OTHER_CLIENT: "Another client may be at work. Let it finish, and then run {diagnose}.",
-    Blocker.HOLD: "Stop the client that fills etcd, which {diagnose} names. Then run {rescue}.",
-    Blocker.UNSAFE_RELEASE: "Upgrade etcd: defragmenting this release can lose data. The run's message says "
+    NoSpaceBlocker.DAMAGED: "Do not defragment or disarm: a member's data may be damaged. Run {diagnose}.",
+    NoSpaceBlocker.IN_FLIGHT: "A member may still be defragmenting. Start nothing until {status} shows it idle.",
+    NoSpaceBlocker.OTHER_CLIENT: "Another client may be at work. Let it finish, and then run {diagnose}.",
+    NoSpaceBlocker.HOLD: "Stop the client that fills etcd, which {diagnose} names. Then run {rescue}.",
+    NoSpaceBlocker.UNSAFE_RELEASE: "Upgrade etcd: defragmenting this release can lose data. The run's message says "
     "how to accept that risk instead.",
-    Blocker.NO_DISK_SPACE: f"Make room on the disk of the member that the run's message names. {_AGAIN}",
-    Blocker.NO_PERMISSION: f"Give the operator's etcd user the role root. {_AGAIN}",
-    Blocker.UNREADABLE: "Bring that member back. If you cannot, run {diagnose}.",
-    Blocker.FAILED: "The run's status says what stands in the way. Run {diagnose} for the next step.",
-    Blocker.DRY_RUN: "A dry run changes nothing. Run {diagnose} for the next step.",
-    Blocker.UNKNOWN_QUOTA: _AGAIN,
-    Blocker.TOO_MUCH_DATA: "Defragmenting cannot free enough. Run {diagnose}: it says whether to drop history, "
+    NoSpaceBlocker.NO_DISK_SPACE: f"Make room on the disk of the member that the run's message names. {_AGAIN}",
+    NoSpaceBlocker.NO_PERMISSION: f"Give the operator's etcd user the role root. {_AGAIN}",
+    NoSpaceBlocker.UNREADABLE: "Bring that member back. If you cannot, run {diagnose}.",
+    NoSpaceBlocker.FAILED: "The run's status says what stands in the way. Run {diagnose} for the next step.",
+    NoSpaceBlocker.DRY_RUN: "A dry run changes nothing. Run {diagnose} for the next step.",
+    NoSpaceBlocker.UNKNOWN_QUOTA: _AGAIN,
+    NoSpaceBlocker.TOO_MUCH_DATA: "Defragmenting cannot free enough. Run {diagnose}: it says whether to drop history, "
     "delete data or raise the quota.",
-    Blocker.NOT_DEFRAGMENTED: "Its free pages would be enough. Create an EtcdDefrag with rule.all set to true.",
-    Blocker.LEARNER: "etcd does not defragment a learner. Stop it, run "
+    NoSpaceBlocker.NOT_DEFRAGMENTED: "Its free pages would be enough. Create an EtcdDefrag with rule.all set to true.",
+    NoSpaceBlocker.LEARNER: "etcd does not defragment a learner. Stop it, run "
     f"`{offline_commands.DEFRAGMENT}` as root on its host, and start it. {_AGAIN}",
-    Blocker.NOT_DISARMED: "The files are small enough. Create a new EtcdDefrag, which tries again.",
-    Blocker.ARMED_AGAIN: "It came back at once. Run {diagnose}, which says what fills etcd.",
-    Blocker.NOT_KNOWN: "Run {diagnose} to see whether etcd takes writes.",
+    NoSpaceBlocker.NOT_DISARMED: "The files are small enough. Create a new EtcdDefrag, which tries again.",
+    NoSpaceBlocker.ARMED_AGAIN: "It came back at once. Run {diagnose}, which says what fills etcd.",
+    NoSpaceBlocker.NOT_KNOWN: "Run {diagnose} to see whether etcd takes writes.",
 }
 
 
-def alarm_warning(alarm: AlarmLeft, cluster_ref: str) -> str:
+def alarm_warning(alarm: NoSpaceLeftArmed, cluster_ref: str) -> str:
     """Return the message of the Event. `cluster_ref` is NAMESPACE/KIND/NAME."""
     namespace, is_connection, name = cluster_ref.partition(f"/{ClusterKind.ETCD_CONNECTION}/")
     flag = f" --connection={namespace}/{name}" if is_connection else ""

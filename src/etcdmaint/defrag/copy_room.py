@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.defrag.rule import MemberSizes, lacking_room
+from etcdmaint.defrag.rule import MemberSizes, why_volume_is_too_small
 from etcdmaint.etcd.host import HostCapacity
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
@@ -53,7 +53,7 @@ def why_copy_does_not_fit(
             )
             wal = max(wal, wal_size(status, longest))
         size = max(1, volume.bytes - leftover)
-        lacking = lacking_room(sizes, size, urgent=urgent, wal=wal, copy=copy)
+        lacking = why_volume_is_too_small(sizes, size, urgent=urgent, wal=wal, copy=copy)
         return lacking and f"{lacking} ({volume.origin})"
     if disk is None:
         return None

@@ -1,6 +1,6 @@
 """Predicts the obstacles that a real run would only find by writing, such as a missing role or a held lock.
 
-`Steps` calls this at the end of a dry run, after the checks of each member. It only reads from etcd.
+`RunSteps` calls this at the end of a dry run, after the checks of each member. It only reads from etcd.
 
 *Tickets* are keys that are written in advance, and serve as the lock under NOSPACE. A *rescue* makes a full
 etcd accept writes again: it compacts, defragments and disarms NOSPACE.
@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdmaint.defrag.alarms import why_kept
+from etcdmaint.defrag.alarms import why_nospace_must_stay
 from etcdmaint.defrag.checks.context import CheckContext
 from etcdmaint.defrag.hold import find_hold
 from etcdmaint.defrag.members import member_sizes
@@ -30,7 +30,7 @@ async def predict_obstacles(
 
     `skipped` is the reason and message of a member whose skip would fail the run, or None.
     """
-    record = context.record
+    record = context.record_writer
     is_rescue = context.deps.is_rescue
     # The run only checks the alarms, or belongs to a rescue that quota protection has started.
     if not context.deps.request.defragment or context.lock.tickets.automatic:
@@ -41,12 +41,12 @@ async def predict_obstacles(
         record.amend(obstacles={**record.state.obstacles, reason: why})
 
     due = {row.member_id for row in rows if row.reason == WOULD_DEFRAGMENT}
-    full = context.seen.is_full
+    full = context.observation.is_full
     client = context.lock.client()
     try:
         await require_root(client, context.deps.timing.rpc_timeout)
         # Quota protection leaves etcd full on purpose, because more writes could harm a member.
-        if hold := await find_hold(context.lock, context.seen):
+        if hold := await find_hold(context.lock, context.observation):
             add_obstacle(hold.reason, "The run could not begin now", str(hold))
         elif not is_rescue:  # Its plan shows the lock.
             await context.lock.require_free(client, full=full)
@@ -76,13 +76,13 @@ async def predict_obstacles(
 
 def _why_alarm_stays(context: CheckContext, due: set[int]) -> str:
     """Return why NOSPACE would stay armed after the `due` members are defragmented, or ""."""
-    observation = context.seen
-    target = context.view.target
+    observation = context.observation
+    target = context.cluster_view.target
     statuses = {
         each.id: status for each in observation.members if (status := observation.status(each.id))
     }
     shrunk = {each: replace(statuses[each], db_size=statuses[each].db_size_in_use) for each in due}
-    return why_kept(
+    return why_nospace_must_stay(
         observation.alarms,
         replace(observation, statuses=statuses | shrunk),
         {each: member_sizes(target, observation, each).quota for each in statuses},

@@ -5,7 +5,7 @@ too large for its disk or memory. A run would undo that: a defragmented member l
 refuses, and a disarmed alarm lets the writer go on. A full etcd takes no put, so a hold is recorded by deleting
 most *tickets*, the keys that replace the lock under NOSPACE (`defrag/locking/tickets.py`).
 
-`tickets.left_to_a_person` says that a hold is recorded, and `tickets.are_spent` that some were used since the
+`tickets.hold_is_recorded` says that a hold is recorded, and `tickets.some_are_spent` that some were used since the
 last refill. A *fill* is all that clients can write until NOSPACE. An *overload* says which member lacks the
 disk or memory for it, and `ANY_OVERLOAD` stands for one that another process has found.
 
@@ -19,7 +19,7 @@ from contextlib import suppress
 from typing import Final
 
 from etcdmaint.defrag.locking.run_lock import RunLock
-from etcdmaint.defrag.locking.tickets import Tickets, has_room_for_tickets, restock
+from etcdmaint.defrag.locking.tickets import Tickets, has_room_for_tickets, replace_spent_tickets
 from etcdmaint.defrag.members import answering_sizes, sizes_for_fill
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import ClusterNotReady, EtcdError
@@ -41,13 +41,13 @@ from etcdmaint.health.room.quota import HEADROOM_LIMIT
 HOLD_REASON: Final = "ProtectionHolds"
 
 
-def count_full(sizes: Collection[MemberSizes]) -> int:
+def count_full_files(sizes: Collection[MemberSizes]) -> int:
     """Return how many files leave no headroom in the smallest quota. Without a quota, none does."""
     quota = smallest_quota(each.quota for each in sizes)
     return sum(each.db_size > HEADROOM_LIMIT * quota > 0 for each in sizes)
 
 
-def is_half_done(
+def has_defragmented_a_member(
     sizes: Collection[MemberSizes], tickets: Tickets, *, own_turns: int | None = None
 ) -> bool:
     """Under NOSPACE: return whether a rescue or run has defragmented a member, so that no hold may begin.
@@ -58,7 +58,7 @@ def is_half_done(
     """
     if own_turns is not None:
         return own_turns > 0
-    return tickets.are_spent and count_full(sizes) < len(sizes)
+    return tickets.some_are_spent and count_full_files(sizes) < len(sizes)
 
 
 async def find_hold(lock: RunLock, observation: ClusterStatus) -> ClusterNotReady | None:
@@ -71,20 +71,20 @@ async def find_hold(lock: RunLock, observation: ClusterStatus) -> ClusterNotRead
         return None
     client = lock.client(prefer=observation.leader)
     overload = None
-    sizes = sizes_for_fill(lock.view.target, observation)
+    sizes = sizes_for_fill(lock.cluster_view.target, observation)
     holds_ticket = lock.tickets.held
     # A holder needs no new read. A hold would take its ticket, which it notices at the next renewal.
     tickets = lock.tickets.last_read if holds_ticket else await lock.tickets.read(client)
-    half_done = is_half_done(
-        sizes, tickets, own_turns=lock.record.state.defragmented * holds_ticket
+    half_done = has_defragmented_a_member(
+        sizes, tickets, own_turns=lock.record_writer.state.defragmented * holds_ticket
     )
-    if tickets.left_to_a_person:
+    if tickets.hold_is_recorded:
         overload = ANY_OVERLOAD
-    elif lock.deps.request.of_policy and count_full(sizes) and not half_done:
+    elif lock.deps.request.created_by_policy and count_full_files(sizes) and not half_done:
         overload = await _known_overload(lock, client, observation)
     if overload is None:
         return None
-    why = describe_overload(overload, lock.view.target.setting_names)
+    why = describe_overload(overload, lock.cluster_view.target.setting_names)
     return ClusterNotReady(HOLD_REASON, f"etcd is left full: {why}")
 
 
@@ -92,7 +92,7 @@ async def _known_overload(
     lock: RunLock, client: MemberClient, observation: ClusterStatus
 ) -> Overload | None:
     """Return what a member is known to lack for another fill, or None. What is unknown stops no run."""
-    target = lock.view.target
+    target = lock.cluster_view.target
     sizes = sizes_for_fill(target, observation)
     quota = smallest_quota(each.quota for each in sizes)
     # The run drops no history, but a later compaction may.
@@ -106,7 +106,7 @@ async def _known_overload(
     # The latest changes are read only if entries of an unknown size would not fit.
     if first(whole, FillingWrites()) is None:
         return None
-    if lock.deps.read_entry and (entry := await lock.deps.read_entry(client)):
+    if lock.deps.read_raft_entry_bytes and (entry := await lock.deps.read_raft_entry_bytes(client)):
         return first(whole, FillingWrites(entry))
     if not is_raft_log_size_known(target, observation):
         return None
@@ -120,7 +120,9 @@ async def end_hold(lock: RunLock, client: MemberClient, observation: ClusterStat
     An automatic rescue leaves that to its healer.
     """
     tickets = lock.tickets
-    is_due = tickets.last_read.are_spent and not tickets.automatic
-    if is_due and all(map(has_room_for_tickets, answering_sizes(lock.view.target, observation))):
+    is_due = tickets.last_read.some_are_spent and not tickets.automatic
+    if is_due and all(
+        map(has_room_for_tickets, answering_sizes(lock.cluster_view.target, observation))
+    ):
         with suppress(EtcdError):
-            await restock(client, timeout=lock.deps.timing.rpc_timeout)
+            await replace_spent_tickets(client, timeout=lock.deps.timing.rpc_timeout)

@@ -21,10 +21,10 @@ from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.locking.tickets import TicketLock
 from etcdmaint.defrag.member.absence import describe_absence, reports_absence
 from etcdmaint.defrag.member.outcome import StillAtWork
-from etcdmaint.defrag.record import Ending, RunGone, RunOver, RunResult, RunState
+from etcdmaint.defrag.record import RunGone, RunOutcome, RunOver, RunResult, RunState
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.steps import Steps, ending_of
+from etcdmaint.defrag.steps import RunSteps, outcome_of_run
 from etcdmaint.errors import (
     AuthenticationFailed,
     AuthenticationRequired,
@@ -65,11 +65,11 @@ class _WaitTimer:
         return self._clock.monotonic() - self._since
 
 
-class Sweep:
+class Runner:
     """Carries out one defragmentation run. Call `run` only once.
 
     It builds the parts that the steps share. `_record` has the progress in memory (`state`) and as last saved
-    (`durable`), and is `unsaved` while a write is owed. `_view` has the connection, and the seconds `remaining`
+    (`saved_state`), and is `needs_save` while a write is owed. `_view` has the connection, and the seconds `seconds_until_deadline`
     until the deadline. `Admission` queues the run and takes `_lock`, and its `before_wait` may give that lock
     back. A rescue passes `tickets`, the lock of a full etcd, to keep them across its runs.
     """
@@ -106,29 +106,29 @@ class Sweep:
         """
         state = state or RunState()
         if state.phase.is_terminal:
-            return RunResult(state, ending_of(state))
+            return RunResult(state, outcome_of_run(state))
         self._record.resume(state)
         self._view.start()
         admission = Admission(self._lock, self._queue)
         try:
-            steps = Steps(self._lock, admission)
-            ending = await _accompanied(self._take_steps(steps, admission), self._lock.keep())
+            steps = RunSteps(self._lock, admission)
+            ending = await _accompanied(self._take_steps(steps, admission), self._lock.keep_alive())
         except StopRequested:
             await self._lock.release()
-            ending = Ending.STOPPED
+            ending = RunOutcome.STOPPED
         except (RunGone, KubeError):
             await self._lock.release()
             raise
         finally:
             admission.leave()
             await self._view.close()
-        return RunResult(self._record.durable, ending)
+        return RunResult(self._record.saved_state, ending)
 
-    async def _take_steps(self, steps: Steps, admission: Admission) -> Ending:
+    async def _take_steps(self, steps: RunSteps, admission: Admission) -> RunOutcome:
         """Take steps until the run ends, and return how it ended.
 
         A step that cannot go on raises an error, and this loop waits and tries again. To cut the run short,
-        the loop sets `steps.over`, and the following steps end the run.
+        the loop sets `steps.abort_error`, and the following steps end the run.
         """
         timer = _WaitTimer(self._deps.clock)
         while True:
@@ -138,12 +138,12 @@ class Sweep:
                     return ending
                 timer.reset()
             except RunOver as over:
-                steps.over = over
+                steps.abort_error = over
             except LockLost as lost:
-                steps.over = RunOver(Ending.HELD, lost.reason, str(lost))
+                steps.abort_error = RunOver(RunOutcome.HELD, lost.reason, str(lost))
             except StopRequested:
                 # After a failed write, take another step, which saves the record first.
-                if not self._record.unsaved:
+                if not self._record.needs_save:
                     raise
             except (LeadershipLost, RunGone):
                 raise
@@ -151,27 +151,27 @@ class Sweep:
                 await self._wait_or_give_up(steps, admission, error, timer.seconds_waited(error))
 
     async def _wait_or_give_up(
-        self, steps: Steps, admission: Admission, error: EtcdmaintError, waited: float
+        self, steps: RunSteps, admission: Admission, error: EtcdmaintError, waited: float
     ) -> None:
-        """Handle the `error` of a step, after `waited` seconds without progress: sleep, or set `steps.over`.
+        """Handle the `error` of a step, after `waited` seconds without progress: sleep, or set `steps.abort_error`.
 
         Raises StopRequested, or `error` itself, if the run must be left without a terminal phase.
         """
         # A run that is asked to stop keeps waiting only while a member may be defragmenting.
-        if self._deps.stop.is_set() and not self._record.at_stake:
+        if self._deps.stop.is_set() and not self._record.has_member_in_flight:
             raise StopRequested("asked to stop") from error
         if await self._gives_up_saving(error, waited):
             # `run` releases the lock for others. Unsaved progress is found out again, as after a crash.
             raise error
-        if steps.over is None and (over := self._reason_to_give_up(error, waited)):
-            steps.over = over
+        if steps.abort_error is None and (over := self._reason_to_give_up(error, waited)):
+            steps.abort_error = over
         else:
             await admission.before_wait(error, waited)
             await self._wait(error, waited)
 
     async def _gives_up_saving(self, error: EtcdmaintError, waited: float) -> bool:
         """Return whether `error` is a failed write of the record that is not worth another attempt."""
-        write_failed = self._record.unsaved and isinstance(error, KubeError)
+        write_failed = self._record.needs_save and isinstance(error, KubeError)
         if not write_failed or self._record.state.in_flight:
             return False
         # An uninstall deletes the operator's rights while it stops, and they do not come back.
@@ -185,35 +185,38 @@ class Sweep:
         state = self._record.state
         request = self._deps.request
         timing = self._deps.timing
-        # `patience` limits each wait of a command or a rescue. An EtcdDefrag has none, and also waits out a
+        # `wait_limit_seconds` limits each wait of a command or a rescue. An EtcdDefrag has none, and also waits out a
         # failed login, because its Secret may be corrected meanwhile.
-        has_wait_limit = request.patience is not None
+        has_wait_limit = request.wait_limit_seconds is not None
         login_failed = isinstance(error, AuthenticationFailed | AuthenticationRequired)
-        not_found = isinstance(error, ClusterNotFound) and self._view.age >= timing.missing_grace
+        not_found = (
+            isinstance(error, ClusterNotFound)
+            and self._view.run_age_seconds >= timing.missing_cluster_grace
+        )
         if not_found or (has_wait_limit and login_failed) or isinstance(error, PermissionDenied):
-            return RunOver(Ending.FAILED, error.reason, str(error))
-        if self._view.remaining <= 0:
+            return RunOver(RunOutcome.FAILED, error.reason, str(error))
+        if self._view.seconds_until_deadline <= 0:
             message = f"the deadline is over, still waiting: {error.reason}: {error}"
             reason = "OutcomeUnknown" if state.in_flight else "DeadlineExceeded"
-            return RunOver(Ending.FAILED, reason, message)
+            return RunOver(RunOutcome.FAILED, reason, message)
         # Only the deadline limits these. A BoundedWait, as for a compaction, ends by itself.
-        if request.patience is None or state.in_flight or isinstance(error, BoundedWait):
+        if request.wait_limit_seconds is None or state.in_flight or isinstance(error, BoundedWait):
             return None
-        if error.reason == PAUSED and self._deps.is_rescue and self._lock.held:
+        if error.reason == PAUSED and self._deps.is_rescue and self._lock.has_key_or_ticket:
             # A rescue does not release the lock during a pause. So it ends, and can be run again later.
-            return RunOver(Ending.DEFERRED, error.reason, str(error))
+            return RunOver(RunOutcome.DEFERRED, error.reason, str(error))
         # A run that has begun waits longer: by default 300 s more once it has defragmented a member, and 5 s
         # more before that.
         grace = 0.0
         if state.begun:
             grace = timing.settle_limit if state.defragmented else timing.transfer_timeout
-        if waited < request.patience + grace:
+        if waited < request.wait_limit_seconds + grace:
             return None
-        ending = Ending.FAILED
+        ending = RunOutcome.FAILED
         if isinstance(error, LockHeld):
-            ending = Ending.HELD
+            ending = RunOutcome.HELD
         elif isinstance(error, ClusterNotHealthy | ClusterNotReady):
-            ending = Ending.DEFERRED
+            ending = RunOutcome.DEFERRED
         return RunOver(ending, error.reason, str(error))
 
     async def _wait(self, error: EtcdmaintError, waited: float) -> None:
@@ -226,17 +229,21 @@ class Sweep:
         timing = self._deps.timing
         state = self._record.state
         poll_quickly = state.begun and not isinstance(error, KubeError)
-        if not isinstance(error, KubeError) and (not state.begun or waited >= timing.note_after):
+        if not isinstance(error, KubeError) and (
+            not state.begun or waited >= timing.record_wait_after
+        ):
             await self._record_wait(error)
         # Poll quickly in a run that has begun, because members recover within moments. In other waits, each
         # attempt costs several requests to the Kubernetes API.
         shortest = timing.quick_interval if poll_quickly else timing.queue_interval
-        pause = min(timing.gate_interval, max(shortest, waited / (10 if poll_quickly else 4)))
+        pause = min(
+            timing.longest_retry_interval, max(shortest, waited / (10 if poll_quickly else 4))
+        )
         if isinstance(error, BoundedWait | Queued):
             # These can end at any moment, so the pause grows only to `queue_interval`.
             pause = min(timing.queue_interval, max(shortest, waited))
-        if 0 < self._view.remaining < pause:
-            pause = self._view.remaining
+        if 0 < self._view.seconds_until_deadline < pause:
+            pause = self._view.seconds_until_deadline
         if self._deps.stop.is_set():
             # Waiting for an event that is already set would return at once.
             await clock.sleep(pause)
@@ -262,8 +269,10 @@ class Sweep:
         # If the run is asked to stop, its object may be gone. A write would then raise RunGone, and end the
         # wait for the member in flight.
         may_refresh = record.state.in_flight is None or (changed and not self._deps.stop.is_set())
-        refresh_due = may_refresh and now - self._wait_saved_at >= self._deps.timing.tell_again
-        if is_new_reason or (refresh_due and message != record.durable.message):
+        refresh_due = (
+            may_refresh and now - self._wait_saved_at >= self._deps.timing.wait_message_interval
+        )
+        if is_new_reason or (refresh_due and message != record.saved_state.message):
             self._wait_saved_at = now
             self._saved_member_state = member_state
             with contextlib.suppress(KubeError):

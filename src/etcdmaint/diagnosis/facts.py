@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from etcdmaint.compression.resources import BUILT_IN_RESOURCES
-from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.diagnosis.model.calls import AdvisedCall
 from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.diagnosis.model.growth import MemberGrowth
@@ -370,7 +370,7 @@ class Facts:
     """Whether history stays that a client should compact, and etcd shows a sign of users."""
     is_denied: bool = False
     """Whether history stays, and etcd has denied our own user a call that needs the role root."""
-    turns: tuple[Turn, ...] = ()
+    turns: tuple[PastTurn, ...] = ()
     """The recent defragmentations that runs have recorded in this etcd."""
     unexplained_rate: float = 0.0
     """The bytes that etcd took in a second, if the watched writes explain little of them; else 0.

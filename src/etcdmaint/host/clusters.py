@@ -3,7 +3,7 @@
 The *main* cluster is the one in the API server's --etcd-servers. Other clusters store single resources, such as
 Events, by --etcd-servers-overrides. `known_places` is the caller.
 
-A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host. `Settings` are the
+A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host. `ProgramSettings` are the
 flags of one program; a `member` without flags means that this host runs none. `member.serves(urls)` says that
 one of those addresses leads to it.
 """
@@ -19,11 +19,11 @@ from etcdmaint.health.control_plane.probes import Probes, host_probes
 from etcdmaint.host.configuration import HostConfiguration
 from etcdmaint.host.installer import EtcdInstaller
 from etcdmaint.host.installers import installer_on
-from etcdmaint.host.member_setup import MemberSetup, setup_of
+from etcdmaint.host.member_setup import MemberSetup, member_setup_of
 from etcdmaint.host.root import exists
-from etcdmaint.host.settings import Settings
+from etcdmaint.host.settings import ProgramSettings
 
-EVENTS = "/events"
+EVENTS_RESOURCE = "/events"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,18 +48,19 @@ class HostCluster:
         return bool(self.endpoints) and not self.endpoints[0].secure
 
 
-def main_member(host: HostConfiguration) -> Settings:
+def main_member(host: HostConfiguration) -> ProgramSettings:
     """Return this host's member of the main cluster, or empty settings if it has none."""
     servers = host.api_server.urls("--etcd-servers")
     for member in host.members:
-        if member.serves(servers):
+        if member.is_reached_at(servers):
             return member
     # No member has one of those addresses. Take the first that does not belong to another cluster. If the
     # addresses are local they are a proxy, and an override may lead past it to the main cluster.
     remote = not all(each.is_local for each in servers)
     override_urls = [url for urls in host.api_server.overrides.values() for url in urls if remote]
     return next(
-        (m for m in host.members if not (_named_events(m) or m.serves(override_urls))), Settings()
+        (m for m in host.members if not (_named_events(m) or m.is_reached_at(override_urls))),
+        ProgramSettings(),
     )
 
 
@@ -68,14 +69,14 @@ def main_cluster(host: HostConfiguration) -> HostCluster:
     member = main_member(host)
     cluster = _cluster(host, member, host.api_server.urls("--etcd-servers"))
     if host.members or not cluster.endpoints:  # An external etcd is not the installer's.
-        usual = host.path(host.profile.etcd_data) if host.profile.etcd_data else None
+        usual = host.path(host.profile.etcd_data_dir) if host.profile.etcd_data_dir else None
         installer = installer_on(host, member)
         cluster = replace(cluster, data_dir=cluster.data_dir or usual, installer=installer)
     return replace(
         cluster,
         metrics=cluster.metrics or tuple(map(Endpoint.parse, host.profile.metrics_urls)),
         probes=_probes(host, member, cluster.endpoints),
-        setup=setup_of(host, member, is_main=True),
+        setup=member_setup_of(host, member, is_main=True),
     )
 
 
@@ -87,15 +88,15 @@ def other_clusters(host: HostConfiguration) -> dict[str, HostCluster]:
     if not servers:
         # A host that runs only etcd.
         urls_by_resource.setdefault(
-            EVENTS, _own_urls(next(filter(_named_events, host.members), Settings()))
+            EVENTS_RESOURCE, _own_urls(next(filter(_named_events, host.members), ProgramSettings()))
         )
     clusters = {}
     for resource, urls in urls_by_resource.items():
-        if urls and not main.serves(urls) and set(urls).isdisjoint(servers):
-            member = next((m for m in host.members if m.serves(urls)), Settings())
+        if urls and not main.is_reached_at(urls) and set(urls).isdisjoint(servers):
+            member = next((m for m in host.members if m.is_reached_at(urls)), ProgramSettings())
             # Controllers keep their Leases in another etcd.
             probes = replace(_probes(host, member, urls), api_server=False)
-            setup = setup_of(host, member, is_main=False)
+            setup = member_setup_of(host, member, is_main=False)
             clusters[resource] = replace(_cluster(host, member, urls), probes=probes, setup=setup)
     return clusters
 
@@ -117,7 +118,7 @@ def client_files(host: HostConfiguration) -> tuple[Path, Path, Path]:
 
 
 def _client_pairs(
-    host: HostConfiguration, member: Settings
+    host: HostConfiguration, member: ProgramSettings
 ) -> Iterator[tuple[PurePath | None, PurePath | None]]:
     """Yield the candidates for a client certificate and key. Those for tools precede the API server's."""
     certificate, key = map(PurePath, host.profile.client)
@@ -130,8 +131,10 @@ def _client_pairs(
     yield certificate, key
 
 
-def _cluster(host: HostConfiguration, member: Settings, servers: list[Endpoint]) -> HostCluster:
-    endpoints = servers if member.serves(servers) else _own_urls(member) or servers
+def _cluster(
+    host: HostConfiguration, member: ProgramSettings, servers: list[Endpoint]
+) -> HostCluster:
+    endpoints = servers if member.is_reached_at(servers) else _own_urls(member) or servers
     prefix = host.api_server.flags.get("--etcd-prefix")
     directory = member.file("--data-dir")
     return HostCluster(
@@ -144,23 +147,25 @@ def _cluster(host: HostConfiguration, member: Settings, servers: list[Endpoint])
     )
 
 
-def _own_urls(member: Settings) -> list[Endpoint]:
+def _own_urls(member: ProgramSettings) -> list[Endpoint]:
     """Return at most one client address of the member. TLS is preferred, and then loopback."""
     urls = (each for each in member.client_urls if not each.is_unspecified)
     return sorted(urls, key=lambda each: (not each.secure, not each.is_local))[:1]
 
 
-def _named_events(member: Settings) -> bool:
+def _named_events(member: ProgramSettings) -> bool:
     """Whether the name of the member's file says that it is the etcd for Events."""
     return "events" in PurePath(member.source).name
 
 
-def _probes(host: HostConfiguration, member: Settings, endpoints: Sequence[Endpoint]) -> Probes:
+def _probes(
+    host: HostConfiguration, member: ProgramSettings, endpoints: Sequence[Endpoint]
+) -> Probes:
     """Return the liveness probes that can restart the member. `found=()` means that there are none."""
     # The member runs on another host, so its probes are unknown.
     if not member.flags and not all(each.is_local for each in endpoints):
         return Probes()
-    if host.profile.one_process or host.profile.pid_files:
+    if host.profile.etcd_in_controller_process or host.profile.pid_file_dir:
         # k3s and k0s do not run etcd in a Pod.
         return Probes(liveness_probes=(), api_server=True, renew_deadline=host.renew_deadline)
     try:
@@ -169,6 +174,6 @@ def _probes(host: HostConfiguration, member: Settings, endpoints: Sequence[Endpo
         host.root.problems.append("a static Pod has a liveness probe that is not valid")
         return Probes()
     # No Pod runs it, and an environment file configures it: it is a service of the host.
-    if probes.liveness_probes is None and member.source in host.profile.etcd_environments:
+    if probes.liveness_probes is None and member.source in host.profile.etcd_env_files:
         return Probes(liveness_probes=())
     return probes

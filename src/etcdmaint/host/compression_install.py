@@ -20,7 +20,7 @@ from etcdmaint.host.api_server_manifest import ApiServerManifest, Pod, dump
 _RESTART_ANNOTATION: Final = "etcdmaint.io/compression-installed-at"
 
 
-def file_beside(manifest: Path) -> Path:
+def compression_file_path(manifest: Path) -> Path:
     """Return the path of the compression file, in a folder next to the folder of manifests."""
     return manifest.parent.parent / "storage-compression" / "storage-compression.yaml"
 
@@ -44,14 +44,14 @@ class Installation:
         cls, manifest: ApiServerManifest, pod: Pod, data: bytes, now: datetime
     ) -> Installation:
         """Read what is there, and change nothing. Raises InvalidInput."""
-        path = file_beside(manifest.path)
+        path = compression_file_path(manifest.path)
         old = read_whole(path, field=str(path)) if path.exists() else None
         return cls(manifest, pod, data, old, now)
 
     @property
     def file(self) -> Path:
         """The compression file."""
-        return file_beside(self.manifest.path)
+        return compression_file_path(self.manifest.path)
 
     @property
     def backup(self) -> Path:
@@ -102,7 +102,7 @@ class Installation:
 
 
 @contextmanager
-def exclusively(manifest: Path) -> Iterator[None]:
+def lock_out_other_installs(manifest: Path) -> Iterator[None]:
     """Lock out other installations on this host. Raises LockHeld.
 
     The Lease cannot do that, because all installations on one host are the same holder.

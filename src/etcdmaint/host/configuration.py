@@ -3,7 +3,7 @@
 A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host. A *gateway* is a proxy
 between an API server and etcd that compresses and decompresses values.
 
-Each source becomes `Settings`: the flags of one program. They are `complete` if an absent flag is known to be
+Each source becomes `ProgramSettings`: the flags of one program. They are `has_all_flags` if an absent flag is known to be
 unset. The *server* is the process of k3s or RKE2, and `_server` its merged config.yaml; empty with other
 installers.
 """
@@ -27,10 +27,10 @@ from etcdmaint.api.containers import (
 )
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.health.control_plane.controllers import renew_deadline_of
-from etcdmaint.host.profiles import Profile
+from etcdmaint.host.profiles import InstallerLayout
 from etcdmaint.host.root import HostRoot, exists
-from etcdmaint.host.server_files import config_files, service_on
-from etcdmaint.host.settings import Settings
+from etcdmaint.host.server_files import config_files, find_server_service
+from etcdmaint.host.settings import ProgramSettings
 from etcdmaint.host.static_pods import SUFFIXES, host_mounts
 from etcdmaint.quantities import size_or_none
 
@@ -52,47 +52,47 @@ class HostConfiguration:
     The constructor reads the files, and dials nothing. Files that cannot be used are listed in `root.problems`.
     """
 
-    def __init__(self, profile: Profile, root: HostRoot) -> None:
+    def __init__(self, profile: InstallerLayout, root: HostRoot) -> None:
         self.profile = profile
         self.root = root
-        self.members: list[Settings] = []
+        self.members: list[ProgramSettings] = []
         """The etcd members of this host."""
         self.pods: list[Json] = []
-        self._programs: dict[str, Settings] = {}
+        self._programs: dict[str, ProgramSettings] = {}
         """The flags of kube-apiserver and kube-controller-manager, by program name."""
         self._gateways: dict[str, str] = {}
         """The etcd URL behind each URL on which one of etcdmaint's gateways listens."""
-        self.service = service_on(root, profile.service) if profile.service else None
+        self.service = find_server_service(root, profile.service) if profile.service else None
         """What starts the server of k3s or RKE2."""
         config = self._config_file()
         server = self._server = self._server_config(config)
         self.data_dir = PurePath(self._data_dir())
         if profile.etcd_config:
             self._add_member(
-                Settings(flags={"--config-file": str(self.data_dir / profile.etcd_config)})
+                ProgramSettings(flags={"--config-file": str(self.data_dir / profile.etcd_config)})
             )
-        for file in profile.etcd_environments:
+        for file in profile.etcd_env_files:
             lines = filter(None, map(_ASSIGNMENT.fullmatch, root.text(file).splitlines()))
             flags = _variable_flags({line[1]: line[3] for line in lines})
-            self._add_member(Settings(file, flags, complete=True))
+            self._add_member(ProgramSettings(file, flags, has_all_flags=True))
         if profile.manifests:
             self._read_manifests(self.data_dir / profile.manifests)
-        if profile.pid_files:
+        if profile.pid_file_dir:
             self._add_member(self._process("etcd"))
             self._programs = {name: self._process(name) for name in _KUBERNETES}
         # Where no Pod or process shows a program's flags, take them from config.yaml of k3s or RKE2.
         for name in _KUBERNETES if server else ():
             flags = _server_flags(server, name)
-            self._programs.setdefault(name, Settings(config, flags))
+            self._programs.setdefault(name, ProgramSettings(config, flags))
 
     def path(self, of_profile: str | PurePath) -> Path:
         """Return the local path of a host path. A relative one is below the installer's data directory."""
         return self.root.path(self.data_dir / of_profile)
 
     @property
-    def api_server(self) -> Settings:
+    def api_server(self) -> ProgramSettings:
         """The flags of kube-apiserver, with each gateway of this host replaced by its etcd."""
-        settings = self._programs.get("kube-apiserver", Settings())
+        settings = self._programs.get("kube-apiserver", ProgramSettings())
         direct = {
             name: re.sub(r"[^,;#]+", lambda url: self._gateways.get(url[0]) or url[0], value)
             for name, value in settings.flags.items()
@@ -103,9 +103,9 @@ class HostConfiguration:
     @property
     def renew_deadline(self) -> float:
         """Seconds without an API server after which kube-controller-manager's process exits."""
-        if not self.profile.one_process:
+        if not self.profile.etcd_in_controller_process:
             return renew_deadline_of(
-                self._programs.get("kube-controller-manager", Settings()).flags
+                self._programs.get("kube-controller-manager", ProgramSettings()).flags
             )
         running = (
             name for name, off in _K3S_ELECTIONS.items() if self._server.get(off) is not True
@@ -130,12 +130,12 @@ class HostConfiguration:
         is_used = variable and exists(self.root.path(PurePath(variable, "server")))
         return variable if is_used else self.profile.data_dir
 
-    def _add_member(self, member: Settings) -> None:
+    def _add_member(self, member: ProgramSettings) -> None:
         """Add an etcd member, unless it has no flags or its file is known already."""
         if file := member.file("--config-file"):
             # With this file, etcd ignores all flags and variables.
             flags = config_file_flags(self.root, file)
-            member = replace(member, source=str(file), flags=flags, complete=True)
+            member = replace(member, source=str(file), flags=flags, has_all_flags=True)
         for index, known in enumerate(self.members):
             if known.source == member.source:
                 # RKE2's static Pod has the limit of the member whose configuration is read already.
@@ -152,14 +152,14 @@ class HostConfiguration:
                     mounts = host_mounts(pod, container)
                     limit = _memory_limit(pod, container)
                     self._read_container(
-                        Settings(str(file), mounts=mounts, memory_limit=limit), container
+                        ProgramSettings(str(file), mounts=mounts, memory_limit=limit), container
                     )
             except (AttributeError, LookupError, TypeError):
                 self.root.problems.append(f"{self.root.path(file)} is not a valid Pod")
             else:
                 self.pods.append(pod)
 
-    def _read_container(self, blank: Settings, container: Json) -> None:
+    def _read_container(self, blank: ProgramSettings, container: Json) -> None:
         """Record the flags of a gateway, etcd or Kubernetes container. `blank` has its file and mounts."""
         words = command_line_of(container)
         variables = _variable_flags(literal_env_of(container))
@@ -170,23 +170,25 @@ class HostConfiguration:
         elif (flags := program_flags(container, "etcd")) is not None:
             # A script may set more than can be seen.
             direct = bool(words) and PurePath(words[0]).name == "etcd"
-            self._add_member(replace(blank, flags=variables | flags, complete=direct))
+            self._add_member(replace(blank, flags=variables | flags, has_all_flags=direct))
         elif (flags := program_flags(container, "etcd-manager")) is not None:
             # kOps: it starts etcd on this port, and passes its ETCD_ variables on.
             url = re.sub(r"//[^:]+", "//127.0.0.1", flags.get("--client-urls", ""))
             self._add_member(replace(blank, flags={"--listen-client-urls": url} | variables))
         for name in _KUBERNETES:
             if (flags := program_flags(container, name)) is not None:
-                self._programs.setdefault(name, replace(blank, flags=flags, complete=True))
+                self._programs.setdefault(name, replace(blank, flags=flags, has_all_flags=True))
 
-    def _process(self, program: str) -> Settings:
+    def _process(self, program: str) -> ProgramSettings:
         """Read the flags of a running program, through its PID file and /proc."""
-        pid = self.root.text(f"{self.profile.pid_files}/{program}.pid").strip()
+        pid = self.root.text(f"{self.profile.pid_file_dir}/{program}.pid").strip()
         file = f"/proc/{pid}/cmdline"
         words = os.fsdecode(self.root.data(file)).split("\0") if pid.isdecimal() else [""]
         # The number may be another program's by now.
         return (
-            Settings(file, parse_flags(words)) if PurePath(words[0]).name == program else Settings()
+            ProgramSettings(file, parse_flags(words))
+            if PurePath(words[0]).name == program
+            else ProgramSettings()
         )
 
     def _server_config(self, first: str) -> dict[str, Any]:

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-BYTES = "BYTES"
+QUOTA_PLACEHOLDER = "BYTES"
 """It stands for the quota in an installer's words and commands."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Server:
+class EtcdParentService:
     """A service that starts etcd, and exits while that is full. `stop` and `start` are commands."""
 
     stop: str
     start: str
     etcd_config: str
     """The file that it starts etcd with; "" if no other etcd may be started with that."""
-    leaves_etcd: bool = False
+    etcd_survives_stop: bool = False
     """Whether etcd goes on running when the service has stopped."""
 
 
@@ -33,14 +33,14 @@ class EtcdInstaller:
     """The command for that, if one is safe."""
     restart: str = ""
     """The command after which a member has the new quota; "" if it restarts by itself."""
-    server: Server | None = None
+    server: EtcdParentService | None = None
     pending_quota: int = 0
     """The largest quota in its settings, which may wait for a restart; 0 if they have none."""
 
-    def words_for(self, size: int) -> str:
+    def describe_setting_quota(self, size: int) -> str:
         """Say how a quota of so many bytes is set."""
-        return self.quota.replace(BYTES, str(size))
+        return self.quota.replace(QUOTA_PLACEHOLDER, str(size))
 
-    def command_for(self, size: int) -> str:
+    def set_quota_command(self, size: int) -> str:
         """Return the command that sets a quota of so many bytes, or ""."""
-        return self.set_quota.replace(BYTES, str(size))
+        return self.set_quota.replace(QUOTA_PLACEHOLDER, str(size))

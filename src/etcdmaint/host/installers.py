@@ -15,16 +15,16 @@ from dataclasses import replace
 from pathlib import PurePath
 
 from etcdmaint.host.configuration import HostConfiguration
-from etcdmaint.host.installer import BYTES, EtcdInstaller, Server
-from etcdmaint.host.profiles import INSTALLERS, Profile
-from etcdmaint.host.server_files import Service, config_files, settings_in
-from etcdmaint.host.settings import Settings
+from etcdmaint.host.installer import QUOTA_PLACEHOLDER, EtcdInstaller, EtcdParentService
+from etcdmaint.host.profiles import INSTALLERS, InstallerLayout
+from etcdmaint.host.server_files import ServerService, config_files, read_without_comments
+from etcdmaint.host.settings import ProgramSettings
 
 _QUOTA = "quota-backend-bytes"
 _QUOTA_VALUE = re.compile(rf"{_QUOTA}=['\"\\]*(\d{{1,19}})\b")
 _REPLACES_ARGUMENTS = re.compile(r"""etcd-arg['"]?\s*:""")
 _DROP_IN = "etcdmaint-quota.yaml"
-_TALOS_PATCH = f'{{"cluster":{{"etcd":{{"extraArgs":{{"{_QUOTA}":"{BYTES}"}}}}}}}}'
+_TALOS_PATCH = f'{{"cluster":{{"etcd":{{"extraArgs":{{"{_QUOTA}":"{QUOTA_PLACEHOLDER}"}}}}}}}}'
 
 
 def _add_drop_in(config: str, earlier: Iterable[PurePath] = ()) -> str:
@@ -38,10 +38,10 @@ def _add_drop_in(config: str, earlier: Iterable[PurePath] = ()) -> str:
         name += f"-{_DROP_IN}"
     folder = f"{config}.d"
     file = shlex.quote(f"{folder}/{name}")
-    return f"mkdir -p {shlex.quote(folder)} && echo 'etcd-arg+: [{_QUOTA}={BYTES}]' > {file}"
+    return f"mkdir -p {shlex.quote(folder)} && echo 'etcd-arg+: [{_QUOTA}={QUOTA_PLACEHOLDER}]' > {file}"
 
 
-def _rancher(name: str, profile: Profile, service: Service) -> EtcdInstaller:
+def _rancher(name: str, profile: InstallerLayout, service: ServerService) -> EtcdInstaller:
     """Return the description of k3s or RKE2, whose server is started by this service."""
     return EtcdInstaller(
         name=name,
@@ -49,11 +49,11 @@ def _rancher(name: str, profile: Profile, service: Service) -> EtcdInstaller:
         quota="add it to etcd-arg, in a file of its own that keeps your other settings",
         set_quota=_add_drop_in(profile.server_config),
         restart=service.command("restart"),
-        server=Server(
+        server=EtcdParentService(
             stop=service.command("stop"),
             start=service.command("start"),
             etcd_config=f"{profile.data_dir}/{profile.etcd_config}",
-            leaves_etcd=not profile.one_process,
+            etcd_survives_stop=not profile.etcd_in_controller_process,
         ),
     )
 
@@ -64,8 +64,8 @@ INSTALLER_BY_PROFILE = {
         quota="set that flag in /etc/kubernetes/manifests/etcd.yaml, and the kubelet restarts the member. Also "
         "add it to etcd.local.extraArgs of the ClusterConfiguration, or an upgrade removes it",
     ),
-    "k3s": _rancher("k3s", INSTALLERS["k3s"], Service(INSTALLERS["k3s"].service)),
-    "rke2": _rancher("RKE2", INSTALLERS["rke2"], Service(INSTALLERS["rke2"].service)),
+    "k3s": _rancher("k3s", INSTALLERS["k3s"], ServerService(INSTALLERS["k3s"].service)),
+    "rke2": _rancher("RKE2", INSTALLERS["rke2"], ServerService(INSTALLERS["rke2"].service)),
     "talos": EtcdInstaller(
         name="Talos",
         flags="Give etcd's flags in cluster.etcd.extraArgs, without their dashes. They need a reboot.",
@@ -78,7 +78,7 @@ INSTALLER_BY_PROFILE = {
 """By profile, for a host with the installer's usual files."""
 
 
-def installer_on(host: HostConfiguration, member: Settings) -> EtcdInstaller | None:
+def installer_on(host: HostConfiguration, member: ProgramSettings) -> EtcdInstaller | None:
     """Return the installer of the host's profile, adapted to the host's files, or None if it has none."""
     name = next((each for each in INSTALLER_BY_PROFILE if INSTALLERS[each] == host.profile), "")
     if not (name and host.service):
@@ -93,7 +93,7 @@ def installer_on(host: HostConfiguration, member: Settings) -> EtcdInstaller | N
 
 
 def _with_settings(
-    installer: EtcdInstaller, host: HostConfiguration, service: Service
+    installer: EtcdInstaller, host: HostConfiguration, service: ServerService
 ) -> EtcdInstaller:
     """Return the installer with the quota that its files already name, and advice that takes effect.
 
@@ -101,7 +101,7 @@ def _with_settings(
     """
     config = service.likely_config or host.profile.server_config
     first, *drop_ins = config_files(host.root.quiet(), config)
-    texts = settings_in(host.root, (first, *drop_ins))
+    texts = read_without_comments(host.root, (first, *drop_ins))
     # Only what follows the last `etcd-arg:` counts, because that replaces all earlier arguments.
     in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]
     words = service.start.possible_arguments
@@ -111,7 +111,7 @@ def _with_settings(
         reload = "" if service.is_openrc else "systemctl daemon-reload && "
         return replace(
             installer,
-            quota=f"change {_QUOTA} to {BYTES} in {overriding[-1]}, which overrides etcd-arg in config.yaml. "
+            quota=f"change {_QUOTA} to {QUOTA_PLACEHOLDER} in {overriding[-1]}, which overrides etcd-arg in config.yaml. "
             "If an install script writes that file, change its arguments too, or an upgrade undoes this",
             set_quota="",
             restart=f"{reload}{installer.restart}",

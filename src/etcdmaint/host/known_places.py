@@ -1,7 +1,7 @@
 """Finds the etcd of a control-plane host, and the files that a client of it needs.
 
-A `KnownPlace` is a *host profile*: what one installer, such as kubeadm or k3s, has put on this host. Commands
-get it by --profile (`known_place`), or by detection (`only_place`).
+A `HostProfile` is a *host profile*: what one installer, such as kubeadm or k3s, has put on this host. Commands
+get it by --profile (`read_host_profile`), or by detection (`detect_host_profile`).
 
 This module is imported for every `--help`, so it imports the readers only when a command runs.
 """
@@ -30,12 +30,12 @@ LOCAL_ENDPOINTS = ("https://127.0.0.1:2379", "https://[::1]:2379")
 
 
 @dataclass(frozen=True, slots=True)
-class KnownPlace:
+class HostProfile:
     """The files of one installer: the CA and client certificate of etcd, and the administrator's kubeconfig.
 
-    `databases` is a folder that has `etcd` in it where the installer runs etcd, and not another
+    `datastore_dir` is a folder that has `etcd` in it where the installer runs etcd, and not another
     database. `server_name` replaces the address as the name that a member's certificate must have.
-    `cluster` is what the host's configuration says of its etcd, and `others` of those for single resources.
+    `cluster` is what the host's configuration says of its etcd, and `clusters_by_resource` of those for single resources.
     `problems` names the files that could not be used. `denied`: this process may not read one of them.
     """
 
@@ -44,26 +44,28 @@ class KnownPlace:
     certificate: Path
     key: Path
     kubeconfig: Path
-    databases: Path | None = None
+    datastore_dir: Path | None = None
     server_name: str | None = None
     cluster: HostCluster | None = None
-    others: Mapping[str, HostCluster] = field(default_factory=dict, hash=False)
+    clusters_by_resource: Mapping[str, HostCluster] = field(default_factory=dict, hash=False)
     problems: tuple[str, ...] = ()
     denied: bool = False
 
-    def for_events(self) -> KnownPlace:
+    def for_events(self) -> HostProfile:
         """Return this profile with the etcd for Events as its cluster. Raises InvalidInput without one."""
-        from etcdmaint.host.clusters import EVENTS
+        from etcdmaint.host.clusters import EVENTS_RESOURCE
 
-        if EVENTS not in self.others:
+        if EVENTS_RESOURCE not in self.clusters_by_resource:
             fault = "this host's configuration names no separate etcd for Events"
             raise InvalidInput("--events-etcd", fault)
-        return replace(self, cluster=self.others[EVENTS], others={})
+        return replace(
+            self, cluster=self.clusters_by_resource[EVENTS_RESOURCE], clusters_by_resource={}
+        )
 
     def cluster_at(self, seeds: Collection[Endpoint]) -> HostCluster | None:
         """Return the cluster that has the port of these addresses: --endpoints may lead to another one."""
         ports = {seed.port for seed in seeds}
-        for cluster in filter(None, (self.cluster, *self.others.values())):
+        for cluster in filter(None, (self.cluster, *self.clusters_by_resource.values())):
             if ports & {endpoint.port for endpoint in cluster.endpoints}:
                 return cluster
         # No port matches. Assume the main cluster only if its addresses are unknown.
@@ -78,7 +80,7 @@ class KnownPlace:
                 if self.cluster and self.cluster.endpoints:
                     why = f"it is needed for the etcd at {self.cluster.endpoints[0]}"
                 return f"{file} does not exist: {'; '.join(self.problems) or why}"
-        folder = self.databases
+        folder = self.datastore_dir
         # In a container only the certificates may be mounted.
         if folder is not None and exists(folder) and not exists(folder / "etcd"):
             return (
@@ -88,7 +90,7 @@ class KnownPlace:
         return ""
 
 
-def _read_place(name: str, root: Path) -> tuple[KnownPlace, bool]:
+def _read_place(name: str, root: Path) -> tuple[HostProfile, bool]:
     """Read the files of one profile. Also return whether that installer's own CA file exists."""
     from etcdmaint.host.clusters import client_files, main_cluster, other_clusters
     from etcdmaint.host.configuration import HostConfiguration
@@ -97,21 +99,23 @@ def _read_place(name: str, root: Path) -> tuple[KnownPlace, bool]:
     host = HostConfiguration(profile, HostRoot(root))
     cluster = main_cluster(host)
     external = bool(cluster.endpoints) and not host.members
-    place = KnownPlace(
+    place = HostProfile(
         name,
         *client_files(host),
         kubeconfig=host.path(profile.kubeconfig),
-        databases=host.path(profile.databases) if profile.databases and not external else None,
+        datastore_dir=host.path(profile.datastore_dir)
+        if profile.datastore_dir and not external
+        else None,
         server_name=None if external else profile.server_name,
         cluster=cluster,
-        others=other_clusters(host),
+        clusters_by_resource=other_clusters(host),
         problems=tuple(dict.fromkeys(host.root.problems)),
         denied=bool(host.root.denied),
     )
     return place, exists(host.path(profile.ca))
 
 
-def known_place(profile: str, root: Path) -> KnownPlace:
+def read_host_profile(profile: str, root: Path) -> HostProfile:
     """Return the files of one of the PROFILES. Raises InvalidInput if no client of etcd can use them."""
     place, _ = _read_place(profile, root)
     if fault := place.fault():
@@ -119,7 +123,7 @@ def known_place(profile: str, root: Path) -> KnownPlace:
     return place
 
 
-def only_place(root: Path) -> KnownPlace | None:
+def detect_host_profile(root: Path) -> HostProfile | None:
     """Find the installer that this host has, or None. Raises InvalidInput if there are several."""
     # Several installers use kubeadm's manifests. Their own CA file distinguishes them.
     kubeadm, _ = _read_place("kubeadm", root)

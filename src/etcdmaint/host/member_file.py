@@ -7,27 +7,27 @@ from pathlib import Path
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.configuration import config_file_flags
-from etcdmaint.host.known_places import KnownPlace, only_place
+from etcdmaint.host.known_places import HostProfile, detect_host_profile
 from etcdmaint.host.root import HostRoot
-from etcdmaint.host.settings import Settings
+from etcdmaint.host.settings import ProgramSettings
 
 DATABASE = Path("member/snap/db")
 """The path of etcd's database within a data directory."""
 
 
-def is_own_file(place: KnownPlace, database: Path) -> bool:
+def is_live_member_database(host_profile: HostProfile, database: Path) -> bool:
     """Whether `database` is the live file of this host's etcd member, and not a copy of it."""
-    directory = place.cluster.data_dir if place.cluster else None
+    directory = host_profile.cluster.data_dir if host_profile.cluster else None
     with suppress(OSError):
         return directory is not None and database.samefile(directory / DATABASE)
     return False
 
 
-def host_profile_of(database: Path, root: Path = Path("/")) -> KnownPlace | None:
+def host_profile_of(database: Path, root: Path = Path("/")) -> HostProfile | None:
     """Return this host's profile if `database` is the file of its main etcd member, or else None."""
     with suppress(InvalidInput):
-        place = only_place(root)
-        return place if place and is_own_file(place, database) else None
+        place = detect_host_profile(root)
+        return place if place and is_live_member_database(place, database) else None
     return None
 
 
@@ -40,4 +40,4 @@ def quota_in_data_directory(database: Path) -> int | None:
     if path.parts[-len(DATABASE.parts) :] != DATABASE.parts:
         return None
     flags = config_file_flags(HostRoot(), path.parents[len(DATABASE.parts) - 1] / "config")
-    return Settings(flags=flags, complete="--data-dir" in flags).quota
+    return ProgramSettings(flags=flags, has_all_flags="--data-dir" in flags).quota

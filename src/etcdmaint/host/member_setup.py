@@ -8,7 +8,7 @@ from pathlib import Path, PurePath
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.host import parse_snapshot_count
 from etcdmaint.host.configuration import HostConfiguration
-from etcdmaint.host.settings import Settings
+from etcdmaint.host.settings import ProgramSettings
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,14 +27,16 @@ class MemberSetup:
     beside_api_server: bool = False
 
 
-def setup_of(host: HostConfiguration, member: Settings, *, is_main: bool) -> MemberSetup | None:
+def member_setup_of(
+    host: HostConfiguration, member: ProgramSettings, *, is_main: bool
+) -> MemberSetup | None:
     """Describe a member. Return None if the files that would tell its limit or its folder are not read."""
     profile = host.profile
-    if host.root.denied or not (member.flags or profile.hides_member):
+    if host.root.denied or not (member.flags or profile.may_run_unlisted_member):
         return None
     data_dir = _data_dir(member)
-    if not member.flags and is_main and profile.etcd_data:
-        data_dir = host.data_dir / profile.etcd_data
+    if not member.flags and is_main and profile.etcd_data_dir:
+        data_dir = host.data_dir / profile.etcd_data_dir
     is_in_data_dir = PurePath(member.source).parent == data_dir
     return MemberSetup(
         advertised=tuple(member.urls("--advertise-client-urls")),
@@ -42,13 +44,13 @@ def setup_of(host: HostConfiguration, member: Settings, *, is_main: bool) -> Mem
         config_in_data_dir=host.root.path(member.source) if is_in_data_dir else None,
         snapshot_count=parse_snapshot_count(member.flags.get("--snapshot-count", "")),
         memory_limit=member.memory_limit,
-        has_env_file=member.source in profile.etcd_environments,
+        has_env_file=member.source in profile.etcd_env_files,
         # With k3s, RKE2 and Talos, the files that the chart mounts do not show that there is none.
         beside_api_server=bool(host.api_server.flags or profile.service or not profile.manifests),
     )
 
 
-def _data_dir(member: Settings) -> PurePath | None:
+def _data_dir(member: ProgramSettings) -> PurePath | None:
     """Return the host's path of the data directory, unless a flag or a mount puts a part of it elsewhere."""
     folder = member.file("--data-dir")
     if folder is None or not folder.is_absolute():

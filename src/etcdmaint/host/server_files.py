@@ -30,7 +30,7 @@ _DATA_DIR_FLAGS = ("--data-dir", "-data-dir", "-d")
 
 
 @dataclass(frozen=True, slots=True)
-class Service:
+class ServerService:
     """The systemd or OpenRC service that starts a k3s or RKE2 server. `start` is its command line."""
 
     name: str
@@ -116,7 +116,7 @@ def _if_absolute(path: str) -> str:
     return path if path.startswith("/") and not re.search(r"[$%]", path) else ""
 
 
-def service_on(root: HostRoot, usual: str) -> Service:
+def find_server_service(root: HostRoot, usual: str) -> ServerService:
     """Return the service of the usual name, or else the only server that INSTALL_K3S_NAME has renamed."""
     if service := _service(root, usual):
         return service
@@ -125,19 +125,21 @@ def service_on(root: HostRoot, usual: str) -> Service:
     names = {each.name.removesuffix(".service") for each in files}
     renamed = filter(None, (_service(root, each) for each in names if each.startswith(f"{usual}-")))
     servers = [each for each in renamed if each.runs_k3s_server]
-    return servers[0] if len(servers) == 1 else Service(usual)
+    return servers[0] if len(servers) == 1 else ServerService(usual)
 
 
-def _service(root: HostRoot, name: str) -> Service | None:
+def _service(root: HostRoot, name: str) -> ServerService | None:
     """Read the systemd unit or else the OpenRC script of this name. Return None if there is neither."""
     quiet = root.quiet()
     if start := start_by_systemd(quiet, name):
-        return Service(name, start)
+        return ServerService(name, start)
     script = f"{_OPENRC_FOLDER}/{name}"
     if "openrc-run" not in quiet.text(script):
         return None
-    scripts = settings_in(root, (f"/etc/conf.d/{name}", script, f"/etc/rancher/k3s/{name}.env"))
-    return Service(name, start_by_openrc(scripts), is_openrc=True)
+    scripts = read_without_comments(
+        root, (f"/etc/conf.d/{name}", script, f"/etc/rancher/k3s/{name}.env")
+    )
+    return ServerService(name, start_by_openrc(scripts), is_openrc=True)
 
 
 def config_files(root: HostRoot, first: str) -> list[PurePath]:
@@ -146,7 +148,7 @@ def config_files(root: HostRoot, first: str) -> list[PurePath]:
     return [PurePath(first), *(each for each in drop_ins if each.name.lower().endswith(_YAML))]
 
 
-def settings_in(root: HostRoot, files: Iterable[str | PurePath]) -> dict[PurePath, str]:
+def read_without_comments(root: HostRoot, files: Iterable[str | PurePath]) -> dict[PurePath, str]:
     """Return the text of those files that have any, without comments."""
     # A user who may not read these files can still reach etcd, and needs no warning.
     quiet = root.quiet()

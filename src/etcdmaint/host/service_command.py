@@ -52,19 +52,19 @@ class StartCommand(NamedTuple):
     """How a service starts the server: `words` is its command that has the word `server`, if any.
 
     A variable that no file sets stays in it as written: it can be set where we cannot see.
-    `unread` is a command line in which no server was found, such as that of a script.
+    `unparsed_command` is a command line in which no server was found, such as that of a script.
     """
 
     words: tuple[SourcedText, ...]
     variables: Mapping[str, SourcedText]
-    unread: tuple[SourcedText, ...] = ()
+    unparsed_command: tuple[SourcedText, ...] = ()
 
     @property
     def possible_arguments(self) -> tuple[SourcedText, ...]:
         """All text that may reach the server as arguments: the command, and every variable if it is unclear."""
         if self.words and not any(each.text.startswith("$") for each in self.words):
             return self.words
-        return (*self.variables.values(), *self.unread, *self.words)
+        return (*self.variables.values(), *self.unparsed_command, *self.words)
 
 
 def start_by_systemd(root: HostRoot, name: str) -> StartCommand | None:

@@ -14,17 +14,17 @@ DEFAULT_QUOTA = 2 << 30
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class ProgramSettings:
     """The flags of one program, and the file `source` that they were read from.
 
-    `mounts` maps paths in its container to paths on the host. If `complete` is set, a flag that is not in
+    `mounts` maps paths in its container to paths on the host. If `has_all_flags` is set, a flag that is not in
     `flags` is known to be unset. `memory_limit` is that of its container, in bytes.
     """
 
     source: str = ""
     flags: Mapping[str, str] = field(default_factory=dict, repr=False)
     mounts: Mapping[str, PurePath] = field(default_factory=dict)
-    complete: bool = False
+    has_all_flags: bool = False
     memory_limit: int | None = None
 
     def file(self, flag: str) -> PurePath | None:
@@ -54,7 +54,7 @@ class Settings:
         """The URLs on which an etcd member listens for clients, and those that it advertises."""
         return self.urls("--listen-client-urls", "--advertise-client-urls")
 
-    def serves(self, endpoints: Collection[Endpoint]) -> bool:
+    def is_reached_at(self, endpoints: Collection[Endpoint]) -> bool:
         """Whether one of the addresses leads from this host to this etcd member."""
         return any(
             own.port == other.port and (own.host == other.host or (own.is_local and other.is_local))
@@ -66,7 +66,9 @@ class Settings:
     def quota(self) -> int | None:
         """An etcd member's quota in bytes; None if it has none, or it is not known."""
         try:
-            value = int(self.flags.get("--quota-backend-bytes", "0" if self.complete else ""), 0)
+            value = int(
+                self.flags.get("--quota-backend-bytes", "0" if self.has_all_flags else ""), 0
+            )
         except ValueError:
             return None
         return None if value < 0 else value or DEFAULT_QUOTA

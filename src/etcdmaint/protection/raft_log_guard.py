@@ -10,7 +10,7 @@ decides. A hold under NOSPACE is stored in etcd, for other replicas and for this
 only on an unknown size is never stored, so it ends as soon as that size is stated.
 
 Under NOSPACE no put is possible, so a hold is recorded by deleting most *tickets*, the keys that serve as the
-lock then. `tickets.left_to_a_person` says that this was done. `ANY_OVERLOAD` stands for the unknown reason of a
+lock then. `tickets.hold_is_recorded` says that this was done. `ANY_OVERLOAD` stands for the unknown reason of a
 hold that is recorded, but that our own readings do not explain.
 """
 
@@ -25,8 +25,8 @@ from dataclasses import replace
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import Clock
-from etcdmaint.defrag.hold import count_full, is_half_done
-from etcdmaint.defrag.locking.tickets import Tickets, leave_to_a_person, read_tickets
+from etcdmaint.defrag.hold import count_full_files, has_defragmented_a_member
+from etcdmaint.defrag.locking.tickets import Tickets, read_tickets, record_hold
 from etcdmaint.defrag.members import sizes_for_fill
 from etcdmaint.errors import NoDiskSpace, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
@@ -152,33 +152,33 @@ class RaftLogGuard:
             tickets = await read_tickets(member, timeout=timeout)
         # The hold is in force already: etcd records it, or has no tickets that we can read to record it with.
         is_final = self._is_left_full and not (self._hold and self._hold.size_is_unknown)
-        if is_final and (tickets.left_to_a_person or not tickets.count):
+        if is_final and (tickets.hold_is_recorded or not tickets.count):
             return self.hold
         sizes = sizes_for_fill(self._sampler.believed(target), self._sampler.observation)
         quota = smallest_quota(each.quota for each in sizes)
         limit = HEADROOM_LIMIT * quota
         is_locked = tickets.held and not takes_over
-        is_under_way = is_locked or is_half_done(sizes, tickets)
-        # No hold begins while a rescue has the lock, or has defragmented some members (`is_half_done`). etcd
+        is_under_way = is_locked or has_defragmented_a_member(sizes, tickets)
+        # No hold begins while a rescue has the lock, or has defragmented some members (`has_defragmented_a_member`). etcd
         # keeps a refused write out of its log only while the file is at the quota. A defragmented member is
         # below it, so its log grows even under NOSPACE, and a hold would not protect it.
-        if is_under_way and not tickets.left_to_a_person:
+        if is_under_way and not tickets.hold_is_recorded:
             self._hold = None
             self._is_left_full = False
             return None
         unknown = unknown_sizes(target, self._sampler.observation)
         is_recent = self._clock.monotonic() - self._checked_at < _UNSTORED_MAX_AGE
-        is_unchanged = is_recent and unknown == self._unknown and not tickets.left_to_a_person
+        is_unchanged = is_recent and unknown == self._unknown and not tickets.hold_is_recorded
         if self._is_left_full and self._hold and self._hold.size_is_unknown and is_unchanged:
             return self.hold
         self._unknown = unknown
         self._checked_at = self._clock.monotonic()
         overload = None
         # Some file is above 90 % of the quota. Assume the worst fill first: the live data is not measured yet.
-        if count_full(sizes):
+        if count_full_files(sizes):
             await self._read_metrics(cluster)
             overload = await self._overload(member, target, NextFill.after_rescue(quota), 0)
-        if tickets.left_to_a_person:
+        if tickets.hold_is_recorded:
             overload = ANY_OVERLOAD if overload is None or overload.size_is_unknown else overload
         else:
             # More live data leaves less room for writes, so a measured size can clear the overload. A size of 0
@@ -254,7 +254,7 @@ class RaftLogGuard:
 async def _store(member: MemberClient, tickets: Tickets, timeout: float) -> bool:
     """Record a hold, and return whether that has worked. Another client's rescue may have come first."""
     is_still_full = bool((await member.status(timeout=timeout)).errors)
-    return is_still_full and await leave_to_a_person(member, tickets, timeout=timeout)
+    return is_still_full and await record_hold(member, tickets, timeout=timeout)
 
 
 def _describe_writer(cause: IncidentCause | None) -> str:

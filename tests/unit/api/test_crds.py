@@ -27,7 +27,7 @@ from etcdmaint.api.vocabulary import (
     MemberRole,
     RunPhase,
 )
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from tests.unit.api.cases import REF
 from tests.unit.api.documents import spec_of
 
@@ -218,7 +218,7 @@ def test_the_closed_sets_are_one_set_each() -> None:
 
 def test_the_domain_has_the_same_defaults() -> None:
     given = spec_of({"clusterRef": REF}).rule
-    wanted = Rule()
+    wanted = DefragRule()
     assert given.all == wanted.all
     assert given.free_space_above == wanted.free_space_above
     assert given.quota_usage_above == wanted.quota_usage_above

@@ -5,7 +5,7 @@ from dataclasses import replace
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.compression.policy import file_hash
 from etcdmaint.host.api_server_manifest import FILE_FLAG, dump
-from etcdmaint.host.compression_install import file_beside
+from etcdmaint.host.compression_install import compression_file_path
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import LEASES
 from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
@@ -26,7 +26,7 @@ class Host(FakePlane):
         self.path = folder / "manifests" / "kube-apiserver.yaml"
         self.path.parent.mkdir()
         self.path.write_text(MANIFEST)
-        self.file, self.spec = file_beside(self.path), SPEC
+        self.file, self.spec = compression_file_path(self.path), SPEC
         self.server = FleetServer(ADDRESS, VERSION, LoadedPolicy("", "0"))
         self.other = replace(self.server, address="192.0.2.2:6443")
         self.lease, self.migrations, self.broken = None, [], None

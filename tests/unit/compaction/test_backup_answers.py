@@ -124,7 +124,7 @@ async def early_compaction(stage, copies=0.02):
 
 async def defragmentation(stage):
     stage.end_backup_soon()
-    await stage.sweep(patience=None).run(stage.state)
+    await stage.sweep(wait_limit_seconds=None).run(stage.state)
     return "beside it" if stage.beside_backup else "waits" if stage.began > 60 else "at once"
 
 

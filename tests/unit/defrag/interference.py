@@ -61,7 +61,7 @@ class Scene(Process):
 
     def run(self, **request):
         """Carry out a run that does not wait for long."""
-        return timeless(self.sweep(**{"patience": 0.0, **request}).run(self.state))
+        return timeless(self.sweep(**{"wait_limit_seconds": 0.0, **request}).run(self.state))
 
     def ask_to_stop(self):
         self.world.stopping = True

@@ -6,9 +6,9 @@ import pytest
 
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.defrag import alarms
-from etcdmaint.defrag.alarm_warning import AlarmLeft, Blocker, alarm_warning
-from etcdmaint.defrag.locking.tickets import HOLD_MARK
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.alarm_warning import NoSpaceBlocker, NoSpaceLeftArmed, alarm_warning
+from etcdmaint.defrag.locking.tickets import HOLD_BELOW_TICKETS
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import KubeError, MemberUnreachable
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from tests.unit.health.observations import member, observation, status
@@ -32,7 +32,7 @@ class Operator(Scene):
             self.warnings.append(message)
 
     def run(self, **request):
-        asked = {"unattended": True, "patience": None, "cluster_ref": REFERENCE}
+        asked = {"unattended": True, "wait_limit_seconds": None, "cluster_ref": REFERENCE}
         return super().run(**asked | request)
 
 
@@ -81,7 +81,7 @@ def unknown_quota(scene, _):
 
 
 def hold(scene, _):
-    scene.move_tickets(len(scene.tickets) - HOLD_MARK + 2)
+    scene.move_tickets(len(scene.tickets) - HOLD_BELOW_TICKETS + 2)
 
 
 WAYS = {
@@ -90,7 +90,11 @@ WAYS = {
         {},
         "Defragmenting cannot free enough",
     ),
-    "the rule": (changed(db_size=QUOTA), {"rule": Rule(free_space_above=4 * QUOTA)}, "rule.all"),
+    "the rule": (
+        changed(db_size=QUOTA),
+        {"rule": DefragRule(free_space_above=4 * QUOTA)},
+        "rule.all",
+    ),
     "unknown quota": (unknown_quota, {}, "is not known: set"),
     "unsafe release": (changed(version="3.5.5"), {}, "Upgrade etcd"),
     "members differ": (changed(lost_writes=3), {}, "Do not defragment or disarm"),
@@ -130,7 +134,7 @@ def test_what_a_member_says_at_the_end_decides_the_step(third, learner, step):
     )
     quotas = dict.fromkeys((1, 2, 3), 1000 * MIB)
     (found,) = alarms._obstacles((), seen, quotas, "", 0, HEADROOM_LIMIT)
-    assert step in alarm_warning(AlarmLeft(found.cause, found.text), REFERENCE)
+    assert step in alarm_warning(NoSpaceLeftArmed(found.cause, found.text), REFERENCE)
 
 
 def test_a_full_disk_comes_before_the_size_of_the_file(scene):
@@ -169,9 +173,9 @@ def test_a_failure_without_the_alarm_and_the_command_line_do_not_warn(scene, ful
     assert scene.warnings == []
 
 
-@pytest.mark.parametrize("cause", Blocker)
+@pytest.mark.parametrize("cause", NoSpaceBlocker)
 def test_each_cause_has_a_step_and_an_etcd_cluster_gets_no_connection_flag(cause):
-    told = alarm_warning(AlarmLeft(cause, "Armed"), "ns/EtcdCluster/etcd")
+    told = alarm_warning(NoSpaceLeftArmed(cause, "Armed"), "ns/EtcdCluster/etcd")
     assert len(told) > len("Armed. ")
     assert "--connection" not in told
 

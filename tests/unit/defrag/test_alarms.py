@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from etcdmaint.defrag.alarms import why_kept
+from etcdmaint.defrag.alarms import why_nospace_must_stay
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import Alarm, AlarmKind
@@ -13,7 +13,7 @@ from tests.unit.health.observations import MIB, member, observation, status, wit
 NOSPACE = Alarm(2, AlarmKind.NOSPACE)
 QUOTAS: dict[int, int | None] = dict.fromkeys((1, 2, 3, 4), 1000 * MIB)
 
-why_armed = partial(why_kept, quota_field="quotaBackendBytes", full_size=0)
+why_armed = partial(why_nospace_must_stay, quota_field="quotaBackendBytes", full_size=0)
 
 
 def test_exactly_nine_tenths_is_enough_and_a_byte_more_is_not() -> None:

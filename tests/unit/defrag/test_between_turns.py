@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.health.leadership.lease_sample import TRANSFER_KEY
 from etcdmaint.health.leadership.leases import LeaseSample
 
@@ -76,7 +76,7 @@ def test_with_an_unknown_quota_etcd_checks_it_by_a_put_that_is_not_carried_out(
     scene.before("disarm")
     scene.before("txn", lambda: scene.world.set_nospace(too_large))
     revision = scene.world.revision
-    assert scene.run().ending is (Ending.ALARM_LEFT if too_large else Ending.DONE)
+    assert scene.run().ending is (RunOutcome.ALARM_LEFT if too_large else RunOutcome.DONE)
     assert (scene.writes, scene.world.revision) == (["txn"], revision)
 
 

@@ -44,7 +44,7 @@ def test_a_rescue_that_ends_with_an_error_has_blocked_its_members_too(prepared, 
 
     async def main():
         process = Replica(await prepared(), "a", holder="a")
-        healer = Healer(process.dependencies(patience=0.0), process.connect, lambda: None)
+        healer = Healer(process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None)
         with pytest.raises(MemberUnreachable):
             await heal(healer, client(process), MemberSizes(QUOTA, 0, QUOTA))
         return healer.blocked_seconds

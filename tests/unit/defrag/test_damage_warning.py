@@ -20,7 +20,9 @@ def scene():
 def warning_of(scene, **request):
     told = []
     scene.event = lambda _, reason, message: told.append((reason, message))
-    scene.run(unattended=True, patience=None, cluster_ref="ns/EtcdConnection/etcd", **request)
+    scene.run(
+        unattended=True, wait_limit_seconds=None, cluster_ref="ns/EtcdConnection/etcd", **request
+    )
     assert scene.world.nospace
     (warning,) = (message for reason, message in told if reason == "NoSpaceAlarm")
     return warning

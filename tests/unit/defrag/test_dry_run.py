@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.defrag.outcome import advise
-from etcdmaint.defrag.record import Ending, RunState
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.record import RunOutcome, RunState
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import AuthenticationRequired, PermissionDenied, RPCTimeout
 from tests.unit.defrag.steps import member, target
 from tests.unit.protection.rescues import FakeHistory, full, rescuing
@@ -40,7 +40,7 @@ def left_to_a_person(scene):
 
 def dry_and_real(scene, **request):
     dry = scene.run(dry_run=True, **request)
-    assert (dry.ending, scene.writes) == (Ending.DONE, [])
+    assert (dry.ending, scene.writes) == (RunOutcome.DONE, [])
     scene.world.state = RunState()
     return dry.state, scene.run(**request)
 
@@ -70,7 +70,7 @@ def test_it_names_the_reason_for_which_the_run_fails(prepare, asked, words):
 def test_it_names_nothing_if_the_run_succeeds(prepare, asked):
     prepare(scene := Scene())
     dry, real = dry_and_real(scene, **asked)
-    assert (dry.obstacles, real.ending) == ({}, Ending.DONE)
+    assert (dry.obstacles, real.ending) == ({}, RunOutcome.DONE)
     assert "NOSPACE" not in dry.message
 
 
@@ -78,8 +78,11 @@ def test_it_names_nothing_if_the_run_succeeds(prepare, asked):
 def test_it_says_whether_the_alarm_stays(in_use, stays):
     (scene := Scene()).fill()
     member(db_size=2048 * MIB, in_use=in_use * MIB)(scene)
-    dry, real = dry_and_real(scene, rule=Rule(all=True))
-    assert ("would stay armed" in dry.message, real.ending is Ending.ALARM_LEFT) == (stays, stays)
+    dry, real = dry_and_real(scene, rule=DefragRule(all=True))
+    assert ("would stay armed" in dry.message, real.ending is RunOutcome.ALARM_LEFT) == (
+        stays,
+        stays,
+    )
 
 
 @pytest.mark.parametrize(("in_use", "stays"), [(350, False), (351, True)])
@@ -89,17 +92,35 @@ def test_without_a_quota_it_measures_against_half_of_the_largest_file(in_use, st
         each.quota = 0
     scene.world.members[1].db_size = 700 * MIB  # It has raised the alarm.
     member(in_use=in_use * MIB)(scene)
-    dry, real = dry_and_real(scene, rule=Rule(all=True))
-    assert ("would stay armed" in dry.message, real.ending is Ending.ALARM_LEFT) == (stays, stays)
+    dry, real = dry_and_real(scene, rule=DefragRule(all=True))
+    assert ("would stay armed" in dry.message, real.ending is RunOutcome.ALARM_LEFT) == (
+        stays,
+        stays,
+    )
 
 
 @pytest.mark.parametrize(
     ("answer", "rule", "words", "advice"),
     [
-        (PermissionDenied, Rule(), "The run would fail: only an etcd user", "give another --user"),
-        (AuthenticationRequired, Rule(), "The run would fail: only an etcd user", "give --user"),
-        (PermissionDenied, Rule(free_space_above=900 * MIB), "once a member is due", "--user"),
-        (RPCTimeout, Rule(), "could not be checked", ""),
+        (
+            PermissionDenied,
+            DefragRule(),
+            "The run would fail: only an etcd user",
+            "give another --user",
+        ),
+        (
+            AuthenticationRequired,
+            DefragRule(),
+            "The run would fail: only an etcd user",
+            "give --user",
+        ),
+        (
+            PermissionDenied,
+            DefragRule(free_space_above=900 * MIB),
+            "once a member is due",
+            "--user",
+        ),
+        (RPCTimeout, DefragRule(), "could not be checked", ""),
     ],
 )
 def test_it_asks_for_the_role_root(answer, rule, words, advice, monkeypatch, capsys):
@@ -107,7 +128,7 @@ def test_it_asks_for_the_role_root(answer, rule, words, advice, monkeypatch, cap
     scene, events = Scene(), []
     scene.event = lambda *told: events.append(told)
     advise(result := scene.run(dry_run=True, rule=rule), rule, full=False, waited=False)
-    assert (result.ending, words in result.state.message) == (Ending.DONE, True)
+    assert (result.ending, words in result.state.message) == (RunOutcome.DONE, True)
     assert events == [("Warning" if advice else "Normal", "Complete", result.state.message)]
     assert advice in capsys.readouterr().err
 

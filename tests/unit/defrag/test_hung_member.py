@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.cli.defrag.outcome import advise
 from etcdmaint.defrag.record import RunOver
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.etcd.discovery import unreachable_error
 from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.diagnosis.diagnosing import diagnosed, down, member
@@ -29,7 +29,7 @@ def test_a_refusal_names_the_defragmentation_and_not_accept_down(backup, done, c
     scene.before(
         "refresh", lambda: block(scene, backup), when=lambda: scene.state.defragmented == done
     )
-    advise(result := scene.run(), Rule(), full=False, waited=False)
+    advise(result := scene.run(), DefragRule(), full=False, waited=False)
     told = capsys.readouterr().err
     assert (result.state.reason, result.state.defragmented) == ("DefragmentationInFlight", done)
     assert ("A backup is reading" in told, "--accept-down" in told) == (backup, False)
@@ -53,7 +53,7 @@ def rescue_beside(backup):
     block(scene := Scene(full()), backup)
     seen = FakeHistory(scene.world)
     scene.record = lambda state: asyncio.sleep(0)
-    deps = scene.dependencies(patience=60.0)
+    deps = scene.dependencies(wait_limit_seconds=60.0)
     return Rescue(deps, history=seen, reporter=seen, connect=scene.connect), seen
 
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.defrag.notes import NoteReason
-from etcdmaint.defrag.presence import Presence
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.presence import MemberPresence
+from etcdmaint.defrag.runner import Runner
 
 from .pretended import PretendedCluster, Process, World, now, timeless
 
@@ -35,9 +35,9 @@ class Slow(Process):
             if held_by:
                 self.world.hold_lock(held_by)
             deps = self.dependencies(**request)
-            deps = replace(deps, presence=Presence(self, 60) if rescue else None)
-            deps = replace(deps, tell_connection=tell_connection)
-            state = (await Sweep(deps, connect=self.connect).run()).state
+            deps = replace(deps, presence=MemberPresence(self, 60) if rescue else None)
+            deps = replace(deps, report_probes_unknown=tell_connection)
+            state = (await Runner(deps, connect=self.connect).run()).state
             self.ended = now()
             return state
 
@@ -91,7 +91,7 @@ def test_a_page_that_is_late_only_at_the_last_moment_is_awaited_too():
 def test_a_page_that_never_comes_costs_about_a_minute_and_only_one_run():
     never = Slow(math.inf, was_readable=False)
     scene = Slow(math.inf)
-    state = scene.run(patience=0.0)
+    state = scene.run(wait_limit_seconds=0.0)
     assert (state.defragmented, is_blind(state), is_blind(never.run())) == (3, True, True)
     assert 45 < scene.ended - never.ended < 70
     assert "MetricsTimedOut" in scene.reasons
@@ -145,7 +145,7 @@ def test_a_member_that_stops_behind_a_slow_page_holds_back_the_others():
 
     scene = Slow(9.0)
     scene.cluster = Stopping
-    state = scene.run(patience=30.0)
+    state = scene.run(wait_limit_seconds=30.0)
     assert (state.reason, scene.began) == ("MemberUnreachable", {})
 
 
@@ -167,7 +167,7 @@ def test_the_other_pages_do_not_grow_old_behind_a_slow_one():
 
 def test_a_late_page_does_not_prolong_the_wait_for_a_lock():
     scene = Slow(lambda: math.inf if now() % 45 < 12 else 0.0)
-    scene.run(patience=60.0, held_by="ann@far")
+    scene.run(wait_limit_seconds=60.0, held_by="ann@far")
     assert (60 < scene.ended < 90, "MetricsTimedOut" in scene.reasons) == (True, False)
 
 
@@ -180,4 +180,4 @@ def test_a_late_page_also_rules_out_a_backup_that_its_release_does_not_count():
     scene = Slow(3.0)
     scene.cluster = Uncounted
     state = scene.run()
-    assert (state.defragmented, state.noted(NoteReason.POSSIBLE_BACKUP)) == (3, [])
+    assert (state.defragmented, state.note_texts_for(NoteReason.POSSIBLE_BACKUP)) == (3, [])

@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.defrag.record import Ending
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.record import RunOutcome
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.errors import PermissionDenied
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import CopySize
@@ -29,13 +29,13 @@ def run(file, in_use, copy, *, volume=None, full=False, **request):
     process.target = replace(process.target, volume_size=volume and volume * MIB)
     sample = AsyncMock(return_value=copy and CopySize(int(0.96 * copy * MIB), copy * MIB))
     deps = replace(process.dependencies(**request), sample_copy=sample)
-    result = timeless(Sweep(deps, connect=process.connect).run())
+    result = timeless(Runner(deps, connect=process.connect).run())
     return result, sum(member.count for member in world.members.values()), sample.await_count
 
 
 def test_a_copy_beyond_the_quota_is_not_written():
     result, defragmented, samples = run(1800, 1500, 2200)
-    assert (result.ending, result.state.reason) == (Ending.FAILED, "LiveDataTooLarge")
+    assert (result.ending, result.state.reason) == (RunOutcome.FAILED, "LiveDataTooLarge")
     assert (defragmented, samples) == (0, 1)
     assert "Raise etcd's --quota-backend-bytes" in result.state.message
 

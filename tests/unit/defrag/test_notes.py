@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdmaint import defrag
-from etcdmaint.defrag.duration.turn_limit import Prediction
+from etcdmaint.defrag.duration.turn_limit import TurnPrediction
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.presence import CUT_OFF
 from etcdmaint.defrag.record import MemberRow
@@ -50,7 +50,7 @@ def reworded(text):
 def reword(monkeypatch):
     """Give other words to every note, to each member's outcome, and to the prediction of its turn."""
     new_note = RunNote.__init__
-    ended = MemberRow.ended
+    ended = MemberRow.with_final_outcome
 
     def note(self, reason, text, subject=""):
         new_note(self, reason, reworded(text), subject)
@@ -59,8 +59,8 @@ def reword(monkeypatch):
         return ended(self, outcome, reason, reworded(message), now)
 
     monkeypatch.setattr(RunNote, "__init__", note)
-    monkeypatch.setattr(MemberRow, "ended", end)
-    monkeypatch.setattr(Prediction, "__str__", lambda self: f"it may take {self.seconds} s")
+    monkeypatch.setattr(MemberRow, "with_final_outcome", end)
+    monkeypatch.setattr(TurnPrediction, "__str__", lambda self: f"it may take {self.seconds} s")
 
 
 def play(takes, probes=STACKED, in_use=10**9, max_turn=None, **world_fields):
@@ -125,8 +125,8 @@ def test_a_successor_recovers_from_the_status_what_the_run_knew(scene):
         unfinished = replace(state, phase=records[0].phase, message="")
         read = read_state({"status": write_state(OBJECT, unfinished, BEGINNING)})
         assert read.notes == state.notes
-        assert [(row.is_timed, row.without_prediction) for row in read.rows] == [
-            (row.is_timed, row.without_prediction) for row in state.rows
+        assert [(row.is_timed, row.message_without_prediction) for row in read.rows] == [
+            (row.is_timed, row.message_without_prediction) for row in state.rows
         ]
 
 

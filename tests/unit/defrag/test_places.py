@@ -11,8 +11,8 @@ import pytest
 
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.locking.tickets import refill
-from etcdmaint.defrag.record import Ending
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.record import RunOutcome
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import LockHeld
 from tests.unit.defrag.lost_calls import other_client
 
@@ -60,7 +60,7 @@ class Absence:
         self.process = Process(self.world, "2")
 
     def resume(self):
-        self.run = start(self.process, self.queue, state=self.world.state, age=now())
+        self.run = start(self.process, self.queue, state=self.world.state, age_seconds=now())
 
     async def crowd(self, takes=200.0):
         """Another etcd's run takes the place, and then the member returns."""
@@ -105,7 +105,7 @@ def test_it_keeps_other_runs_off_its_etcd_with_or_without_a_lock(moment, name, f
         it.process.still_until = now() + 60
         it.end()
         second = Rival(it.world, "1")
-        later = start(second, it.queue, name, rule=Rule(all=True), created="2026")
+        later = start(second, it.queue, name, rule=DefragRule(all=True), created="2026")
         await asyncio.sleep(50)
         assert (it.queue.free, second.own.reason, asked(it.world)) == (1, "Queued", 1)
         first = (await it.run).state
@@ -219,7 +219,7 @@ def test_it_gets_the_next_place_before_a_run_that_has_not_begun():
         it.world.leases = dict.fromkeys(it.world.leases, (900.0, now() + 900))
         await it.run
         assert (asked(it.world), asked(third)) == (3, 0)
-        assert (await run).ending is Ending.DONE
+        assert (await run).ending is RunOutcome.DONE
 
     timeless(main())
 
@@ -236,7 +236,7 @@ def test_a_namespace_with_fewer_runs_still_goes_first():
         queue.check(other)
     queue.leave(first)
     with pytest.raises(LockHeld, match="limit"):
-        queue.take_place(idle)
+        queue.take_slot(idle)
     queue.start(other, 4)
 
 
@@ -328,7 +328,7 @@ def test_without_a_place_it_stops_at_once_when_it_is_deleted():
         it = await Absence().begin()
         await it.crowd()
         it.world.stopping = True
-        assert (await asyncio.wait_for(it.run, 1)).ending is Ending.STOPPED
+        assert (await asyncio.wait_for(it.run, 1)).ending is RunOutcome.STOPPED
         assert (it.world.lock(), it.queue.running) == (None, 1)
 
     timeless(main())

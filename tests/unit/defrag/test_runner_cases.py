@@ -12,10 +12,10 @@ import pytest
 
 from etcdmaint.api.vocabulary import LOCK_KEY, LeaderTransfer, MemberOutcome, MemberRole, RunPhase
 from etcdmaint.defrag.admission import RunQueue
-from etcdmaint.defrag.duration.turn_limit import Turn, restart_of
+from etcdmaint.defrag.duration.turn_limit import PastTurn, last_restart_of
 from etcdmaint.defrag.locking.lock import LockValue
 from etcdmaint.defrag.member.turns import TURNS_KEY, decode, encode
-from etcdmaint.defrag.record import IN_FLIGHT, Ending, MemberRow, RunGone, RunResult, RunState
+from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, RunGone, RunOutcome, RunResult, RunState
 from etcdmaint.defrag.run import MemberTurn, Timing
 from etcdmaint.errors import (
     AuthenticationFailed,
@@ -61,7 +61,7 @@ class TestTheLock:
 
         async def main() -> None:
             result = await Process(world, "1").sweep().run()
-            assert result.ending is Ending.DONE, result.state.message
+            assert result.ending is RunOutcome.DONE, result.state.message
             assert "after all" in result.state.rows[0].message
 
         timeless(main())
@@ -77,7 +77,7 @@ class TestTheLock:
 
         first.on_record = stop
         stopped = timeless(first.sweep().run())
-        assert stopped.ending is Ending.STOPPED
+        assert stopped.ending is RunOutcome.STOPPED
         world.stopping, world.longest_ttl = False, 0
         timeless(Process(world, "2").sweep().run(world.state))
         assert world.longest_ttl >= Timing().member_timeout(9000 * MIB) + 60
@@ -105,13 +105,13 @@ class TestTheLock:
     def test_it_moves_to_a_longer_lease_before_a_turn_that_is_expected_to_take_longer(self) -> None:
         """The disk is known to be slow, and a leader that blocks renews no lease."""
         world = World([300.0])
-        slow = Turn(member_id=9, size=200 * MIB, seconds=200.0, finished_at=BEGINNING)
+        slow = PastTurn(member_id=9, size=200 * MIB, seconds=200.0, finished_at=BEGINNING)
         world.keys[TURNS_KEY] = KeyValue(TURNS_KEY, encode([slow]), 1, 1, 1, 0)
 
         async def main() -> None:
             never = LeaderTransfer.NEVER
             result = await Process(world, "1").sweep(leader_transfer=never).run()
-            assert result.ending is Ending.DONE, result.state.message
+            assert result.ending is RunOutcome.DONE, result.state.message
             assert "in 300.0 s" in result.state.rows[0].message, "it was given up on"
 
         timeless(main())
@@ -238,7 +238,7 @@ class TestTheLock:
 
         process.at = watched
         result = timeless(process.sweep().run())
-        assert result.ending is Ending.DONE, result.state.message
+        assert result.ending is RunOutcome.DONE, result.state.message
         assert "DefragDeferred" in process.events
 
     def test_the_lock_of_whoever_came_meanwhile_is_not_broken(self) -> None:
@@ -256,8 +256,8 @@ class TestTheLock:
 
         async def main() -> None:
             world.hold_lock("ann@far", lease=7)
-            result = await process.sweep(break_lock=True, patience=30.0).run()
-            assert result.ending is Ending.HELD
+            result = await process.sweep(break_lock=True, wait_limit_seconds=30.0).run()
+            assert result.ending is RunOutcome.HELD
             assert "bob@near" in result.state.message
 
         timeless(main())
@@ -268,8 +268,8 @@ class TestTheLock:
 
         async def main() -> None:
             world.hold_lock("ann@far", lease=7)
-            result = await Process(world, "1").sweep(break_lock=True, patience=30.0).run()
-            assert result.ending is Ending.DONE
+            result = await Process(world, "1").sweep(break_lock=True, wait_limit_seconds=30.0).run()
+            assert result.ending is RunOutcome.DONE
 
         timeless(main())
 
@@ -279,8 +279,8 @@ class TestTheLock:
 
         async def main() -> None:
             world.hold_lock("ann@far", lease=7)
-            result = await Process(world, "1").sweep(break_lock=True, patience=0.0).run()
-            assert result.ending is Ending.DONE
+            result = await Process(world, "1").sweep(break_lock=True, wait_limit_seconds=0.0).run()
+            assert result.ending is RunOutcome.DONE
             assert world.leases[7][1] > now()
 
         timeless(main())
@@ -293,8 +293,8 @@ class TestTheLock:
         async def main() -> None:
             world.hold_lock("", seconds=600.0)
             world.keys[LOCK_KEY] = world.keys[LOCK_KEY]._replace(value=marked.encode())
-            result = await Process(world, "1").sweep(patience=0.0).run()
-            assert result.ending is Ending.HELD
+            result = await Process(world, "1").sweep(wait_limit_seconds=0.0).run()
+            assert result.ending is RunOutcome.HELD
             assert world.lock() == marked
 
         timeless(main())
@@ -314,8 +314,8 @@ class TestTheLock:
 
         async def main() -> None:
             world.hold_lock("ann@far", lease=7)
-            result = await process.sweep(break_lock=True, patience=0.0).run()
-            assert result.ending is Ending.HELD
+            result = await process.sweep(break_lock=True, wait_limit_seconds=0.0).run()
+            assert result.ending is RunOutcome.HELD
             assert "bob@near" in result.state.message
             lock = world.lock()
             assert lock is not None
@@ -341,7 +341,7 @@ class TestTheLock:
             world.hold_lock("")
             world.keys[LOCK_KEY] = world.keys[LOCK_KEY]._replace(value=marked.encode())
             result = await Process(world, "1").sweep().run(before)
-            assert result.ending is Ending.DONE
+            assert result.ending is RunOutcome.DONE
 
         world.members[1].count = 1
         world.members[1].db_size = 590 * MIB
@@ -383,7 +383,7 @@ class TestTheLock:
         async def main() -> None:
             world.hold_lock("ann@far")
             # Near the end of the hour that it has.
-            result = await Process(world, "1").sweep(age=3500.0).run(rows(world))
+            result = await Process(world, "1").sweep(age_seconds=3500.0).run(rows(world))
             assert result.state.reason == "DeadlineExceeded"
 
         timeless(main())
@@ -407,7 +407,7 @@ class TestTheLastChecks:
             loop = asyncio.get_running_loop()
             process.on_record = go_down
             result = await process.sweep().run()
-            assert result.ending is Ending.DONE
+            assert result.ending is RunOutcome.DONE
             assert now() > 60
 
         timeless(main())
@@ -447,7 +447,7 @@ class TestTheLastChecks:
         order: list[int] = []
         process.on_turn = lambda turn: order.append(turn.row.member_id)
         result = timeless(process.sweep().run())
-        assert result.ending is Ending.DONE
+        assert result.ending is RunOutcome.DONE
         assert order[-1] == asked[0]
 
     def test_a_terminal_that_stands_still_lets_nothing_be_sent_without_the_lock(self) -> None:
@@ -462,7 +462,7 @@ class TestTheLastChecks:
 
         process.on_turn = stand_still
         result = timeless(process.sweep().run())
-        assert (result.ending, result.state.reason) == (Ending.HELD, "LockLost")
+        assert (result.ending, result.state.reason) == (RunOutcome.HELD, "LockLost")
         assert [member.asked for member in world.members.values()] == [0, 0]
 
     def test_a_process_that_stood_still_while_it_asked_who_the_member_is_sends_nothing(
@@ -483,7 +483,7 @@ class TestTheLastChecks:
         """Nothing was sent, so nothing has failed."""
         world = World([1.0, 1.0], strikes={"confirm": Fault.REQUEST_LOST})
         result = timeless(Process(world, "1").sweep(leader_transfer=LeaderTransfer.NEVER).run())
-        assert result.ending is Ending.DONE, result.state.message
+        assert result.ending is RunOutcome.DONE, result.state.message
         assert [member.asked for member in world.members.values()] == [1, 1]
 
     def test_an_etcd_that_was_downgraded_in_mid_sweep_is_refused(self) -> None:
@@ -497,7 +497,7 @@ class TestTheLastChecks:
 
         process.on_record = downgrade
         result = timeless(process.sweep().run())
-        assert (result.ending, result.state.reason) == (Ending.UNSAFE, "UnsafeEtcdVersion")
+        assert (result.ending, result.state.reason) == (RunOutcome.UNSAFE, "UnsafeEtcdVersion")
         assert sum(member.asked for member in world.members.values()) == 1
 
     def test_endpoints_that_lead_to_another_cluster_in_mid_sweep_are_not_followed(self) -> None:
@@ -516,7 +516,7 @@ class TestTheLastChecks:
         process.on_record = lead_astray
 
         async def main() -> None:
-            result = await process.sweep(patience=0.0).run()
+            result = await process.sweep(wait_limit_seconds=0.0).run()
             assert result.state.reason == "WrongMember"
             assert world.lock() is None
 
@@ -559,7 +559,7 @@ class TestTheWayThere:
 
         async def main() -> None:
             result = await process.sweep().run()
-            assert result.ending is Ending.DONE
+            assert result.ending is RunOutcome.DONE
             assert now() < 60
 
         timeless(main())
@@ -570,14 +570,14 @@ class TestTheDeadline:
     def test_a_run_resumed_after_it_touches_nobody(self) -> None:
         """It bounds waiting and running together."""
         world = World([1.0, 1.0])
-        result = timeless(Process(world, "1").sweep(age=5000.0).run(rows(world)))
-        assert (result.ending, result.state.reason) == (Ending.FAILED, "DeadlineExceeded")
+        result = timeless(Process(world, "1").sweep(age_seconds=5000.0).run(rows(world)))
+        assert (result.ending, result.state.reason) == (RunOutcome.FAILED, "DeadlineExceeded")
         assert [member.asked for member in world.members.values()] == [0, 0]
 
     def test_a_member_whose_turn_may_outlast_it_is_not_begun(self) -> None:
         """After a long pause, say."""
         world = World([1.0, 1.0])
-        result = timeless(Process(world, "1").sweep(age=3550.0).run(rows(world)))
+        result = timeless(Process(world, "1").sweep(age_seconds=3550.0).run(rows(world)))
         assert result.state.reason == "DeadlineExceeded"
         assert [member.asked for member in world.members.values()] == [0, 0]
 
@@ -632,7 +632,7 @@ class TestNospace:
         process.at = relieved
         process.cluster = Split
         process.on_turn = lambda turn: turns.append(now()) if turn.row.in_flight else None
-        assert timeless(process.sweep().run()).ending is Ending.DONE
+        assert timeless(process.sweep().run()).ending is RunOutcome.DONE
         assert turns[0] >= healthy[0]
 
     def test_coming_up_in_mid_sweep_it_does_not_hold_the_sweep_up(self) -> None:
@@ -643,7 +643,7 @@ class TestNospace:
 
         async def main() -> None:
             result = await process.sweep().run()
-            assert result.ending is Ending.DONE, result.state.message
+            assert result.ending is RunOutcome.DONE, result.state.message
             assert now() < 120
 
         timeless(main())
@@ -661,14 +661,14 @@ class TestNospace:
 
         process.on_record = relieve
         process.on_turn = lambda turn: locks.append(world.lock()) if turn.row.in_flight else None
-        assert timeless(process.sweep().run()).ending is Ending.DONE
+        assert timeless(process.sweep().run()).ending is RunOutcome.DONE
         assert locks[0] is None
         assert locks[1] is not None
 
     def test_a_turn_of_ours_that_ran_into_its_timeout_is_not_called_another_clients(self) -> None:
         world = World([90.0, 90.0], nospace=True)
         result = timeless(Process(world, "1").sweep().run())
-        assert result.ending is Ending.DONE, result.state.message
+        assert result.ending is RunOutcome.DONE, result.state.message
 
     def test_it_makes_no_proof_of_a_mark_that_could_not_be_written(self) -> None:
         """Nobody is asked twice for it."""
@@ -704,7 +704,7 @@ class TestWaiting:
             loop.call_later(300.0, setattr, world.members[2], "down", False)
             loop.call_later(600.0, setattr, world.members[3], "down", False)
             result = await process.sweep().run()
-            assert result.ending is Ending.DONE
+            assert result.ending is RunOutcome.DONE
 
         timeless(main())
         waits = [each for each in told if each.startswith("RPCTimeout")]
@@ -746,7 +746,7 @@ class TestWaiting:
             # The sizes are waited for by then, under the lock.
             asyncio.get_running_loop().call_later(0.2, setattr, world, "stopping", True)
             result = await process.sweep().run()
-            assert (result.ending, result.state.phase) == (Ending.STOPPED, RunPhase.PENDING)
+            assert (result.ending, result.state.phase) == (RunOutcome.STOPPED, RunPhase.PENDING)
             assert (world.state.phase, process.events) == (RunPhase.PENDING, [])
             assert world.longest_ttl > 0
             assert world.lock() is None
@@ -796,7 +796,7 @@ class TestARecordThatMayNotBeWritten:
         process.on_record = lambda state: process.events.append(
             f"{state.defragmented} at {now():.0f}"
         )
-        assert timeless(process.sweep().run()).ending is Ending.DONE
+        assert timeless(process.sweep().run()).ending is RunOutcome.DONE
         told = process.events.index("MemberDefragmented")
         assert int(process.events[told - 1].removeprefix("1 at ")) >= 60
         assert [member.asked for member in world.members.values()] == [1, 1]
@@ -810,7 +810,7 @@ class TestARecordThatMayNotBeWritten:
                 await Refused(world, lambda state: state.defragmented == 1, 1e9).sweep().run()
             assert world.lock() is None
             again = await Process(world, "1").sweep().run(world.state)
-            assert again.ending is Ending.DONE
+            assert again.ending is RunOutcome.DONE
             assert again.state.defragmented == 2
 
         timeless(main())
@@ -820,7 +820,7 @@ class TestARecordThatMayNotBeWritten:
         """However long the record may not be written."""
         world = World([900.0, 1.0], leader=2)
         process = Refused(world, lambda state: state.reason == "WaitingForMember", 800.0)
-        assert timeless(process.sweep().run()).ending is Ending.DONE
+        assert timeless(process.sweep().run()).ending is RunOutcome.DONE
 
     def test_an_end_that_is_not_written_is_none(self) -> None:
         """A process that stops leaves it to its successor, which tells it as well."""
@@ -832,7 +832,7 @@ class TestARecordThatMayNotBeWritten:
 
         process = Refused(world, over, 1e9)
         result = timeless(process.sweep().run())
-        assert (result.ending, result.state) == (Ending.STOPPED, world.state)
+        assert (result.ending, result.state) == (RunOutcome.STOPPED, world.state)
         assert "Complete" not in process.events
 
 
@@ -842,7 +842,7 @@ class TestOnResume:
         world = World([1.0, 1.0])
         before = rows(world, reason=IN_FLIGHT, db_size_before=600 * MIB)
         result = timeless(Process(world, "1").sweep(dry_run=True).run(before))
-        assert result.ending is Ending.DONE
+        assert result.ending is RunOutcome.DONE
         assert {row.outcome for row in result.state.rows} == {MemberOutcome.DEFRAGMENTED}
 
     def test_a_paused_run_still_looks_after_its_member_in_flight(self) -> None:
@@ -850,7 +850,7 @@ class TestOnResume:
         world = World([1.0, 1.0])
         process = Process(world, "1")
         process.target = replace(process.target, pause_message="somebody says so")
-        result = timeless(process.sweep(patience=60.0).run(rows(world, reason=IN_FLIGHT)))
+        result = timeless(process.sweep(wait_limit_seconds=60.0).run(rows(world, reason=IN_FLIGHT)))
         assert result.state.reason == "Paused"
         assert {row.outcome for row in result.state.rows} == {MemberOutcome.SKIPPED}
         assert [member.asked for member in world.members.values()] == [0, 0]
@@ -868,7 +868,7 @@ class TestOnResume:
             stopped = process.sweep().run(world.state)
             asyncio.get_running_loop().call_later(after, setattr, world, "stopping", True)
             result = await stopped
-            assert result.ending is Ending.STOPPED
+            assert result.ending is RunOutcome.STOPPED
             assert result.state.rows[0].outcome is MemberOutcome.DEFRAGMENTED
 
         world.members[1].takes = 100.0
@@ -899,12 +899,17 @@ class TestOnResume:
             world.keys[LOCK_KEY] = world.keys[LOCK_KEY]._replace(value=ours.encode())
             begun = resumed.sweep(queue=queue, created="2", cluster_ref="b").run(rows(world))
             waits = older.sweep(
-                queue=queue, created="1", cluster_ref="a", name="a/older", uid="older", patience=600
+                queue=queue,
+                created="1",
+                cluster_ref="a",
+                name="a/older",
+                uid="older",
+                wait_limit_seconds=600,
             )
             async with asyncio.TaskGroup() as group:
                 waiting = group.create_task(waits.run())
                 await asyncio.sleep(3)
-                assert (await begun).ending is Ending.DONE
+                assert (await begun).ending is RunOutcome.DONE
                 assert now() < 60
                 waiting.cancel()
 
@@ -927,7 +932,7 @@ class TestAMemberThatRestartsInItsTurn:
 
         process.on_turn = kill
         result = await process.sweep().run()
-        assert (result.ending, result.state.reason) == (Ending.FAILED, "MemberRestarted")
+        assert (result.ending, result.state.reason) == (RunOutcome.FAILED, "MemberRestarted")
         assert [row.reason for row in result.state.rows] == ["MemberRestarted", "SweepStopped"]
         return result
 
@@ -956,7 +961,7 @@ class TestAMemberThatRestartsInItsTurn:
 
         world = World([60.0, 1.0], leader=2)
         timeless(self.killed(world, 30.0, Away))
-        assert restart_of(1, decode(world.keys[TURNS_KEY].value)) is not None
+        assert last_restart_of(1, decode(world.keys[TURNS_KEY].value)) is not None
 
     def test_no_later_run_asks_it_again_until_something_has_changed(self) -> None:
         """Here, by more time that is allowed."""
@@ -973,15 +978,15 @@ class TestAMemberThatRestartsInItsTurn:
             world.members[1].db_size = 900 * MIB
             await self.killed(world, 30.0)
             later = await run("2")
-            assert (later.ending, later.state.reason) == (Ending.FAILED, "MemberRestarted")
+            assert (later.ending, later.state.reason) == (RunOutcome.FAILED, "MemberRestarted")
             outcomes = [row.outcome for row in later.state.rows]
             assert outcomes == [MemberOutcome.SKIPPED, MemberOutcome.DEFRAGMENTED]
             assert world.members[1].asked == 1
             # Whoever allows more time gets the member defragmented, and then it is as any other.
             world.members[1].broken_off, world.members[1].takes = 0, 1.0
-            assert (await run("3", max_turn=600.0)).ending is Ending.DONE
+            assert (await run("3", max_turn=600.0)).ending is RunOutcome.DONE
             world.members[1].db_size = 600 * MIB
-            assert (await run("4")).ending is Ending.DONE
+            assert (await run("4")).ending is RunOutcome.DONE
             assert world.members[1].asked == 3
 
         timeless(main())
@@ -1000,7 +1005,7 @@ class TestTheTimeThatATurnMayTake:
     def test_no_turn_is_begun_that_is_expected_to_outlast_a_liveness_probe(self) -> None:
         """500Mi at an assumed 50 MB/s, and 11 s until the kubelet restarts it."""
         result, process = self.run(self.LIVENESS)
-        assert (result.ending, result.state.reason) == (Ending.FAILED, "TurnTooLong")
+        assert (result.ending, result.state.reason) == (RunOutcome.FAILED, "TurnTooLong")
         for row in result.state.rows:
             assert (row.outcome, row.reason) == (MemberOutcome.SKIPPED, "TurnTooLong")
             assert "assumed 50 MB/s" in row.message
@@ -1013,7 +1018,7 @@ class TestTheTimeThatATurnMayTake:
 
     def test_max_turn_wins_and_is_warned_of_above_the_probe(self) -> None:
         result, _ = self.run(self.LIVENESS, max_turn=60.0)
-        assert result.ending is Ending.DONE
+        assert result.ending is RunOutcome.DONE
         assert (
             sum("may restart" in note and "after 11s" in note for note in result.state.note_texts)
             == 1
@@ -1042,7 +1047,7 @@ class TestTheTimeThatATurnMayTake:
         """Each once, and nothing is stopped by it."""
         world = World([1.0, 1.0], tells=False)
         result = timeless(Process(world, "1", liveness=Probes()).sweep().run())
-        assert result.ending is Ending.DONE
+        assert result.ending is RunOutcome.DONE
         for field in ("--metrics-port", "--volume-size", "--max-turn"):
             assert sum(field in note for note in result.state.note_texts) == 1
 
@@ -1059,13 +1064,13 @@ def test_a_member_that_a_person_accepts_as_down_is_left_out() -> None:
     world.members[3].down = True
 
     async def main(accepted: frozenset[str]) -> RunResult:
-        return await Process(world, "1").sweep(patience=0.0, accept_down=accepted).run()
+        return await Process(world, "1").sweep(wait_limit_seconds=0.0, accept_down=accepted).run()
 
     refused = timeless(main(frozenset()))
-    assert refused.ending is Ending.DEFERRED
+    assert refused.ending is RunOutcome.DEFERRED
     world.state = RunState()
     done = timeless(main(world.accepted_down))
-    assert (done.ending, world.nospace) == (Ending.DONE, False)
+    assert (done.ending, world.nospace) == (RunOutcome.DONE, False)
     assert [world.members[i].count for i in (1, 2, 3)] == [1, 1, 0]
     assert any("m3 cannot be reached and was left out" in note for note in done.state.note_texts)
 
@@ -1079,10 +1084,10 @@ def test_a_command_line_does_not_wait_where_no_waiting_mends_the_login() -> None
 
     async def main() -> tuple[RunResult, float]:
         process = Process(World([0.1]), "1", cluster=Refusing)
-        return await process.sweep(patience=600.0).run(), now()
+        return await process.sweep(wait_limit_seconds=600.0).run(), now()
 
     result, seconds = timeless(main())
-    assert (result.ending, result.state.reason) == (Ending.FAILED, "AuthenticationRequired")
+    assert (result.ending, result.state.reason) == (RunOutcome.FAILED, "AuthenticationRequired")
     assert seconds < 5
 
 
@@ -1094,7 +1099,7 @@ def test_an_alarm_that_stays_for_an_unknown_quota_names_the_option_that_states_i
     world = World([1.0], nospace=True)
     world.members[1].in_use = 301 * MIB  # more than half of the full file
     result = timeless(Process(world, "1").sweep().run())
-    assert result.ending is Ending.ALARM_LEFT
+    assert result.ending is RunOutcome.ALARM_LEFT
     assert any(
         "is not known: set --quota-backend-bytes" in note for note in result.state.note_texts
     )
@@ -1106,7 +1111,7 @@ def test_with_an_unknown_quota_the_alarm_of_a_removed_member_is_disarmed_too(mon
     world = World([1.0, 1.0], nospace=True, leader=2)
     del world.members[1]
     result = timeless(Process(world, "1").sweep().run())
-    assert (result.ending, world.nospace) == (Ending.DONE, False)
+    assert (result.ending, world.nospace) == (RunOutcome.DONE, False)
 
 
 @pytest.mark.parametrize("dry_run", [True, False])

@@ -16,7 +16,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
-from etcdmaint.defrag.record import Ending, RunResult
+from etcdmaint.defrag.record import RunOutcome, RunResult
 from etcdmaint.errors import LeadershipLost
 
 from .pretended import LEASE_FREE_AFTER, Fault, Process, Rival, World, now, timeless
@@ -36,7 +36,7 @@ async def _play(world: World) -> RunResult | None:
     result: RunResult | None = None
     for number in range(8):
         process = Process(world, f"{number}-epoch")
-        task = asyncio.create_task(process.sweep(age=now()).run(world.state))
+        task = asyncio.create_task(process.sweep(age_seconds=now()).run(world.state))
         gone = asyncio.create_task(process.gone.wait())
         await asyncio.wait({task, gone}, return_when=asyncio.FIRST_COMPLETED)
         gone.cancel()
@@ -45,7 +45,7 @@ async def _play(world: World) -> RunResult | None:
             result = await task
             if result.state.phase.is_terminal:
                 break
-            assert result.ending is Ending.STOPPED
+            assert result.ending is RunOutcome.STOPPED
             world.stopping = False
         await asyncio.sleep(LEASE_FREE_AFTER if process.alive else COMES_BACK_AFTER)
     for each in await asyncio.gather(*left, *world.working, return_exceptions=True):
@@ -71,7 +71,7 @@ def test_without_faults_every_member_is_done_and_nothing_is_left() -> None:
     world = World([3.0, 3.0, 3.0])
     result = play(world)
     assert result is not None
-    assert result.ending is Ending.DONE
+    assert result.ending is RunOutcome.DONE
     assert {row.outcome for row in world.state.rows} == {MemberOutcome.DEFRAGMENTED}
     check(world)
     assert not any(until for _, until in world.leases.values())

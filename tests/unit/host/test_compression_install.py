@@ -13,7 +13,11 @@ import pytest
 
 from etcdmaint.errors import InvalidInput, LockHeld
 from etcdmaint.host.api_server_manifest import ApiServerManifest, dump, flags_of
-from etcdmaint.host.compression_install import Installation, exclusively, file_beside
+from etcdmaint.host.compression_install import (
+    Installation,
+    compression_file_path,
+    lock_out_other_installs,
+)
 from tests.controlplane import haproxy
 from tests.node import kubeadm
 
@@ -43,7 +47,7 @@ def manifest(path, *flags, save=dump):
     ],
 )
 def test_an_installation_is_repeatable_and_undone_byte_for_byte(path, save):
-    old, file = manifest(path, save=save), file_beside(path)
+    old, file = manifest(path, save=save), compression_file_path(path)
     path.chmod(0o640)
     change = Installation.prepare(old, old.with_compression(file, "1.38"), b"x", datetime.now(UTC))
     change.apply()
@@ -60,7 +64,7 @@ def test_an_installation_is_repeatable_and_undone_byte_for_byte(path, save):
 
 def test_a_flag_is_replaced_however_it_is_spelled(path):
     old = manifest(path, "--min_compatibility_version", "1.37", "--min-compatibility-version=1.36")
-    (container,) = old.with_compression(file_beside(path), "1.38")["spec"]["containers"]
+    (container,) = old.with_compression(compression_file_path(path), "1.38")["spec"]["containers"]
     assert [w for w in container["command"] if w[-4:-1] == "1.3" or "_version" in w] == [
         "--min-compatibility-version=1.38"
     ]
@@ -82,7 +86,7 @@ def test_an_api_server_that_compresses_is_connected_past_the_gateway(
 ):
     shutil.copy(GATEWAY, path.parent)
     old = manifest(path, f"--etcd-servers={servers}", f"--etcd-servers-overrides={overrides}")
-    flags = flags_of(old.with_compression(file_beside(path), ""))
+    flags = flags_of(old.with_compression(compression_file_path(path), ""))
     assert (flags["--etcd-servers"], flags.get("--etcd-servers-overrides")) == (ETCD, left)
 
 
@@ -136,14 +140,14 @@ def test_a_malformed_pod_beside_it_changes_nothing(path, text):
 
 
 def test_one_installation_runs_on_a_host_at_a_time(path):
-    with exclusively(path), pytest.raises(LockHeld), exclusively(path):
+    with lock_out_other_installs(path), pytest.raises(LockHeld), lock_out_other_installs(path):
         pass
 
 
 def installation(path):
     old = manifest(path)
     return Installation.prepare(
-        old, old.with_compression(file_beside(path), ""), b"x", datetime.now(UTC)
+        old, old.with_compression(compression_file_path(path), ""), b"x", datetime.now(UTC)
     )
 
 
@@ -192,7 +196,9 @@ def test_only_a_gateway_is_passed_and_only_by_an_api_server_that_compresses(path
     old = manifest(path, f"--etcd-servers={THROUGH}", f"--etcd-servers-overrides=/events#{THROUGH}")
     proxy = {"command": ["proxy", f"--listen={THROUGH}", f"--endpoints={ETCD}"]}
     path.with_name("proxy.yaml").write_text(dump(old.pod | {"spec": {"containers": [proxy]}}))
-    assert flags_of(old.with_compression(file_beside(path), "")).items() > old.flags.items()
+    assert (
+        flags_of(old.with_compression(compression_file_path(path), "")).items() > old.flags.items()
+    )
     shutil.copy(GATEWAY, path.parent)
     assert old.with_compression(None, "") == old.pod
 
@@ -200,7 +206,10 @@ def test_only_a_gateway_is_passed_and_only_by_an_api_server_that_compresses(path
 def test_an_api_server_stays_behind_its_proxy(path):
     path.with_name("haproxy.yaml").write_text(haproxy.manifest(["192.0.2.2", "192.0.2.3"]))
     old = manifest(path, f"--etcd-servers={haproxy.URL}")
-    assert flags_of(old.with_compression(file_beside(path), ""))["--etcd-servers"] == haproxy.URL
+    assert (
+        flags_of(old.with_compression(compression_file_path(path), ""))["--etcd-servers"]
+        == haproxy.URL
+    )
 
 
 def test_the_way_back_removes_the_file_flag_and_keeps_the_compatibility_version(path):
@@ -214,7 +223,7 @@ def test_a_sidecar_stays_and_no_volume_is_added_twice(path):
     pod = manifest(path).with_compression(Path("/elsewhere/file"), "")
     sidecar = {"command": ["kms"]}
     pod["spec"]["containers"].insert(0, sidecar)
-    for file in (file_beside(path), Path(kubeadm.PKI, "file")):
+    for file in (compression_file_path(path), Path(kubeadm.PKI, "file")):
         spec = ApiServerManifest(path, b"", pod).with_compression(file, "")["spec"]
         mounts = [each["mountPath"] for each in spec["containers"][1]["volumeMounts"]]
         assert (spec["containers"][0], mounts.count(str(file.parent))) == (sidecar, 1)

@@ -9,7 +9,7 @@ import yaml
 
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.errors import InvalidInput
-from etcdmaint.host.known_places import known_place, only_place
+from etcdmaint.host.known_places import detect_host_profile, read_host_profile
 from tests.controlplane import haproxy
 from tests.etcd.hosts import MANIFESTS, Host, static_pod
 
@@ -51,13 +51,13 @@ def urls(cluster):
 def test_the_quota_is_read_as_etcd_reads_it(host, flags, quota):
     host.write("/etcd.yaml", "quota-backend-bytes: 8.589934592e+09")
     runs(host, "etcd", "--name=a", *flags, env=[{"name": "SIZE", "value": "456"}])
-    assert known_place("kubeadm", host.root).cluster.quota == quota
+    assert read_host_profile("kubeadm", host.root).cluster.quota == quota
 
 
 def test_an_infinite_probe_is_a_problem_of_its_pod(host):
     pod = static_pod("etcd", ["etcd", f"--advertise-client-urls={LOCAL}"], failures=math.inf)
     host.write(f"{MANIFESTS}/etcd.yaml", yaml.dump(pod))
-    problems = known_place("kubeadm", host.root).problems
+    problems = read_host_profile("kubeadm", host.root).problems
     assert problems == ("a static Pod has a liveness probe that is not valid",)
 
 
@@ -70,7 +70,7 @@ def test_the_hosts_quota_is_not_applied_to_another_etcd(host):
         "--quota-backend-bytes=2",
         file="etcd-events",
     )
-    place = known_place("kubeadm", host.root)
+    place = read_host_profile("kubeadm", host.root)
     quotas = [target_from(endpoints=(e,), place=place).quota_bytes for e in ("b", "b:2383", "b:9")]
     assert quotas == [1, 2, None]
     assert target_from(place=place.for_events()).access.tls is None
@@ -89,7 +89,7 @@ def test_a_gateway_is_neither_etcd_nor_a_second_one(host, mounted):
         runs(host, "etcd", f"--listen-client-urls=https://192.0.2.1:2379,{LOCAL}")
     else:
         runs(host, "etcdmaint", "gateway", "run", f"--listen={gateway}", f"--endpoints={LOCAL}")
-    place = known_place("kubeadm", host.root)
+    place = read_host_profile("kubeadm", host.root)
     assert urls(place.cluster) == [LOCAL]
     with pytest.raises(InvalidInput, match="no separate etcd for Events"):
         place.for_events()
@@ -98,11 +98,11 @@ def test_a_gateway_is_neither_etcd_nor_a_second_one(host, mounted):
 def test_the_shipped_proxy_changes_nothing_that_the_profile_finds(host):
     runs(host, "etcd", f"--listen-client-urls=https://192.0.2.1:2379,{LOCAL}")
     runs(host, "kube-apiserver", f"--etcd-servers={LOCAL}")
-    direct = known_place("kubeadm", host.root).cluster
+    direct = read_host_profile("kubeadm", host.root).cluster
     runs(host, "kube-apiserver", f"--etcd-servers={haproxy.URL}")
     pod = yaml.safe_load(haproxy.manifest(["192.0.2.2", "192.0.2.3"]))
     host.write(f"{MANIFESTS}/haproxy.yaml", pod)
-    place = known_place("kubeadm", host.root)
+    place = read_host_profile("kubeadm", host.root)
     assert (urls(place.cluster), place.cluster) == ([LOCAL], direct)
     with pytest.raises(InvalidInput, match="no separate etcd for Events"):
         place.for_events()
@@ -124,18 +124,18 @@ def test_volumes_and_links_lead_to_files_below_the_root(host):
     )
     pod["spec"]["volumes"] = [{"name": "v", "hostPath": {"path": "/link"}}]
     host.write(f"{MANIFESTS}/kube-apiserver.yaml", pod)
-    place = only_place(host.root)
+    place = detect_host_profile(host.root)
     assert (place.key, urls(place.cluster)) == (host.path("/real/key"), ["https://a:1"])
     host.path("/link").unlink()
     host.path("/link").symlink_to("/link")
     with pytest.raises(InvalidInput, match="loop of symbolic links"):
-        only_place(host.root)
+        detect_host_profile(host.root)
 
 
 @pytest.mark.parametrize("text", ["token: {hunter2", "- hunter2", "spec: {containers: [hunter2]}"])
 def test_a_damaged_file_is_named_and_stops_nothing(host, text):
     host.write(f"{MANIFESTS}/etcd.yaml", text)
-    (problem,) = known_place("kubeadm", host.root).problems
+    (problem,) = read_host_profile("kubeadm", host.root).problems
     assert "etcd.yaml is not a valid" in problem
     assert "hunter2" not in problem
 
@@ -148,7 +148,7 @@ def test_an_environment_file_is_read_as_people_save_it(host, encoding):
         "export ETCDCTL_CERT='/etc/ssl/etcd/ssl/a'\r\nETCDCTL_KEY=/etc/ssl/etcd/ssl/b \r\n"
     )
     host.path("/etc/etcd.env").write_bytes(text.encode(encoding))
-    place = known_place("kubespray", host.root)
+    place = read_host_profile("kubespray", host.root)
     assert (place.cluster.quota, place.key.name, place.cluster.probes.liveness_probes) == (
         5,
         "b",
@@ -166,7 +166,7 @@ def test_k3s_is_found_by_its_configuration_and_drop_in_files(host):
         "kube-controller-manager-arg": ["leader-elect-renew-deadline=1m"],
     }
     host.write("/etc/rancher/k3s/config.yaml.d/1.yaml", more)
-    cluster = known_place("k3s", host.root).cluster
+    cluster = read_host_profile("k3s", host.root).cluster
     assert (cluster.prefix, cluster.probes.renew_deadline, cluster.quota) == ("/a", 10, None)
 
 
@@ -185,7 +185,7 @@ def test_k3s_exits_at_the_shortest_of_its_deadlines(host, more, seconds):
         "kube-scheduler-arg": ["leader-elect-renew-deadline=1m"],
     }
     host.write("/etc/rancher/k3s/config.yaml", config | more)
-    assert known_place("k3s", host.root).cluster.probes.renew_deadline == seconds
+    assert read_host_profile("k3s", host.root).cluster.probes.renew_deadline == seconds
 
 
 @pytest.mark.parametrize(("program", "quota"), [("/bin/etcd", 7), ("/bin/other", None)])
@@ -195,10 +195,10 @@ def test_a_pid_file_counts_only_while_it_names_etcd(host, program, quota):
     )
     host.write("/run/k0s/etcd.pid", "5\n")
     host.write("/proc/5/cmdline", f"{program}\0--quota-backend-bytes=7\0")
-    assert known_place("k0s", host.root).cluster.quota == quota
+    assert read_host_profile("k0s", host.root).cluster.quota == quota
 
 
 def test_controllers_without_leader_election_have_no_deadline(host):
     runs(host, "kube-apiserver", f"--etcd-servers={LOCAL}")
     runs(host, "kube-controller-manager", "--leader-elect=false")
-    assert known_place("kubeadm", host.root).cluster.probes.renew_deadline == math.inf
+    assert read_host_profile("kubeadm", host.root).cluster.probes.renew_deadline == math.inf

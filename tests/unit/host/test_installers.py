@@ -72,7 +72,7 @@ def etcd_arguments(root):
 )  # fmt: skip
 def test_the_printed_command_sets_the_quota_and_keeps_other_arguments(tmp_path, files, kept):
     for size in (SIZE, 3 * SIZE):
-        command = installer(tmp_path, files).command_for(size)
+        command = installer(tmp_path, files).set_quota_command(size)
         subprocess.run(["sh", "-c", command.replace("/etc/", f"{tmp_path}/etc/")], check=True)
         assert etcd_arguments(tmp_path) == kept | {"quota-backend-bytes": str(size)}
         assert installer(tmp_path, {}).pending_quota == size
@@ -124,8 +124,8 @@ def test_the_service_that_the_host_has_is_restarted(tmp_path, files, restart):
 def test_a_quota_on_the_command_line_is_changed_there(tmp_path, file):
     files = {UNIT: EXEC.format("a", "b"), file: EXEC.format("--etcd-arg", "quota-backend-bytes=5")}
     found = installer(tmp_path, files)
-    assert not found.command_for(SIZE)
-    assert f"to {SIZE} in /{file}," in found.words_for(SIZE)
+    assert not found.set_quota_command(SIZE)
+    assert f"to {SIZE} in /{file}," in found.describe_setting_quota(SIZE)
     assert found.restart.startswith("systemctl daemon-reload && ")
 
 
@@ -333,7 +333,7 @@ def test_a_variable_sets_the_quota_and_the_configuration_only_if_it_is_used(tmp_
     files = {UNIT: unit, f"{UNIT}.env": f"MORE=--config /opt/a.yaml --etcd-arg {LARGE}"}
     found = installer(tmp_path, files)
     assert found.pending_quota == 2 * SIZE * is_used
-    assert (f"in /{UNIT}.env," in found.words_for(SIZE)) is is_used
+    assert (f"in /{UNIT}.env," in found.describe_setting_quota(SIZE)) is is_used
     assert host_with(tmp_path, files).service.config == "/opt/a.yaml" * is_used
 
 
@@ -396,7 +396,7 @@ def test_only_the_members_own_file_leads_to_its_installer(tmp_path):
 
 
 def test_the_patch_for_talos_has_only_the_quota_and_as_a_string():
-    patch = json.loads(shlex.split(INSTALLER_BY_PROFILE["talos"].command_for(SIZE))[-1])
+    patch = json.loads(shlex.split(INSTALLER_BY_PROFILE["talos"].set_quota_command(SIZE))[-1])
     assert patch == {"cluster": {"etcd": {"extraArgs": {"quota-backend-bytes": str(SIZE)}}}}
 
 
@@ -404,6 +404,8 @@ def test_the_patch_for_talos_has_only_the_quota_and_as_a_string():
 def test_the_manual_has_each_row_of_the_table(row):
     page = (Path(__file__).parents[3] / "docs/how-to/raise-the-quota.md").read_text()
     section = page.partition(f"\n### {row.name}\n")[2].partition("\n##")[0]
-    assert row.words_for(SIZE).lower() in " ".join(section.replace("`", "").lower().split())
+    assert row.describe_setting_quota(SIZE).lower() in " ".join(
+        section.replace("`", "").lower().split()
+    )
     commands = [line[2:] for line in section.splitlines() if line.startswith(("# ", "$ "))]
-    assert commands == [each for each in (row.command_for(SIZE), row.restart) if each]
+    assert commands == [each for each in (row.set_quota_command(SIZE), row.restart) if each]

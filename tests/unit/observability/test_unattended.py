@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import pytest
 
 from etcdmaint.defrag.cluster import metrics_retries
-from etcdmaint.defrag.duration.turn_limit import DOUBTED_FOR
+from etcdmaint.defrag.duration.turn_limit import UNEXPLAINED_RESTART_MAX_AGE
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.scheduling import back_off
 from etcdmaint.protection.rescue import healer
@@ -146,7 +146,7 @@ STATES = {
     "other runs have every place": [DEADLINE, BACKSTOP],
     "a dead holder's lock": [Ends("dead client", TIMING.timeout_floor + TIMING.lock_margin)],
     "a held ticket": [DEADLINE],
-    "one doubtful restart": [Ends("One restart", DOUBTED_FOR.total_seconds())],
+    "one doubtful restart": [Ends("One restart", UNEXPLAINED_RESTART_MAX_AGE.total_seconds())],
     "a remembered restart, a leftover copy, TurnTooLong, NoDiskSpace, UnsafeEtcdVersion": [FAILED],
     "ExpiringKeys, RestartCountTooHigh, Learner": [
         Raises("EtcdNotDefragmented", "skipped"),

@@ -70,7 +70,7 @@ def rescuing(world: World, seen: FakeHistory, *, break_lock: bool = False, **req
     person = Rival(world, "person", holder="person@host")
     person.target = replace(person.target, volume_size=seen.volume_size)
     return Rescue(
-        person.dependencies(patience=0.0, **request),
+        person.dependencies(wait_limit_seconds=0.0, **request),
         history=seen,
         reporter=seen,
         break_lock=break_lock,

@@ -21,7 +21,7 @@ class Compacting(FakeHistory):
 def by_a_person(world, probes=None, **request):
     person, history = Rival(world, "person", holder="person@host"), Compacting(world)
     person.liveness = probes or person.liveness
-    deps = person.dependencies(patience=60.0, **request)
+    deps = person.dependencies(wait_limit_seconds=60.0, **request)
     return Rescue(deps, history=history, reporter=history, connect=person.connect)
 
 

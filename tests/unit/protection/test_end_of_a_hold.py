@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag.locking.tickets import SUPPLY
-from etcdmaint.defrag.record import Ending, RunState
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.locking.tickets import FULL_TICKET_COUNT
+from etcdmaint.defrag.record import RunOutcome, RunState
+from etcdmaint.defrag.rule import DefragRule
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, timeless
 
 from .protected import BOTH, Protected, fill, on_volume, with_log, with_tickets
@@ -41,7 +41,7 @@ def run(scene, *, full=None, **asked):
 def test_a_run_that_gets_the_lock_ends_the_hold_of_an_earlier_outage(scene, asked):
     hold_as_released(scene)
     scene.world.resize(scene.live, scene.live)
-    assert (run(scene, **asked), len(scene.tickets)) == ("Complete", SUPPLY)
+    assert (run(scene, **asked), len(scene.tickets)) == ("Complete", FULL_TICKET_COUNT)
     assert (run(scene, full=scene.live), scene.world.nospace) == ("Complete", False)
 
 
@@ -56,12 +56,12 @@ def test_files_at_their_quota_get_the_tickets_only_after_their_defragmentation(s
     scene.world.resize(QUOTA - 4096, scene.live)
     before = []
     scene.before("defragment", lambda: before.append(len(scene.tickets)))
-    assert (run(scene), before, len(scene.tickets)) == ("Complete", [30], SUPPLY)
+    assert (run(scene), before, len(scene.tickets)) == ("Complete", [30], FULL_TICKET_COUNT)
 
 
 def test_a_run_that_disarms_replaces_what_it_has_spent(scene):
     assert run(scene, full=scene.live, **POLICY) == "Complete"
-    assert len(scene.tickets) == SUPPLY - 1  # Its release takes one.
+    assert len(scene.tickets) == FULL_TICKET_COUNT - 1  # Its release takes one.
 
 
 def test_neither_a_dry_run_nor_a_run_without_tickets_writes_any(scene):
@@ -88,9 +88,9 @@ def test_early_compaction_alone_ends_a_hold_once_etcd_takes_writes(scene):
 
 
 def test_runs_that_fail_make_no_hold(scene):
-    scene.move_tickets(SUPPLY - 48)
+    scene.move_tickets(FULL_TICKET_COUNT - 48)
     for _ in range(4):
-        assert run(scene, full=QUOTA, rule=Rule(all=True)) == "Complete"
+        assert run(scene, full=QUOTA, rule=DefragRule(all=True)) == "Complete"
         assert scene.world.nospace
     assert len(scene.tickets) in range(32, 37)
     assert (timeless(scene.step(BOTH)), scene.protector.holds) == ("NoTickets", False)
@@ -105,9 +105,9 @@ def test_a_hold_of_the_last_release_binds_also_after_a_run(scene, full):
     assert (run(scene, full=scene.live), len(scene.tickets)) == ("ProtectionHolds", 30)
 
 
-@pytest.mark.parametrize("left", [SUPPLY, 34, 32])
+@pytest.mark.parametrize("left", [FULL_TICKET_COUNT, 34, 32])
 def test_a_hold_binds_the_last_release_also_after_failed_runs(scene, left):
-    scene.move_tickets(SUPPLY - left)
+    scene.move_tickets(FULL_TICKET_COUNT - left)
     on_volume(scene, 8192)
     with_log(scene, 5200)
     assert (timeless(fill(scene)), len(scene.tickets)) == ("NoDiskSpace", 30)
@@ -138,12 +138,12 @@ def test_no_lost_request_after_the_last_turn_passes_an_armed_alarm_for_done(monk
     calls = play()[1].awaited
     after_the_turns = range(len(calls) - calls[::-1].index("defragmented"), calls.index("disarm"))
     outcomes = {(ending, world.nospace) for ending, world in map(play, after_the_turns)}
-    assert outcomes <= {(Ending.DONE, False), (Ending.ALARM_LEFT, True)}
+    assert outcomes <= {(RunOutcome.DONE, False), (RunOutcome.ALARM_LEFT, True)}
     assert outcomes
 
 
 def test_a_policys_run_goes_on_after_a_turn_that_has_left_no_headroom(scene):
     on_volume(scene, 8192)
     scene.before("defragmented", lambda: with_log(scene, 5200))
-    reason = run(scene, full=int(0.91 * QUOTA), rule=Rule(all=True), **POLICY)
+    reason = run(scene, full=int(0.91 * QUOTA), rule=DefragRule(all=True), **POLICY)
     assert (reason, scene.state.defragmented) == ("NoDiskSpace", 1)

@@ -9,7 +9,7 @@ from etcdmaint.api.protection import IncidentCause
 from etcdmaint.cli.protection import log_warning as _log_warning
 from etcdmaint.cli.protection.log_warning import log_warning
 from etcdmaint.compaction.election import KEY
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.target import SettingNames
 from etcdmaint.health.room.fit import ValueSizes
@@ -255,8 +255,10 @@ def test_a_policys_run_judges_by_the_latest_changes_and_by_known_sizes(scene, si
     scene.target = replace(scene.target, **sizes)
     scene.world.resize(2048 * MIB, scene.live)
     scene.world.nospace = True
-    deps = scene.dependencies(patience=0.0, **POLICY)
-    sweep = Sweep(replace(deps, read_entry=AsyncMock(return_value=entry)), connect=scene.connect)
+    deps = scene.dependencies(wait_limit_seconds=0.0, **POLICY)
+    sweep = Runner(
+        replace(deps, read_raft_entry_bytes=AsyncMock(return_value=entry)), connect=scene.connect
+    )
     assert timeless(sweep.run(scene.state)).state.reason == reason
 
 

@@ -172,7 +172,7 @@ class CompressionObject:
         from etcdmaint.api.conditions import find_condition
         from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
         from etcdmaint.api.vocabulary import RunPhase
-        from etcdmaint.defrag.record import AT_WORK
+        from etcdmaint.defrag.record import NOT_WAITING_REASONS
         from etcdmaint.rollout.migration.by_api import defragmentation
 
         run = defragmentation({"generateName": "after-compression-"}, self._cluster)
@@ -180,7 +180,7 @@ class CompressionObject:
         name = created["metadata"]["name"]
         console.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")
         # Neither normal progress nor a reason that was printed already gets a line.
-        skipped_reasons = set(AT_WORK)
+        skipped_reasons = set(NOT_WAITING_REASONS)
         async for current in self.newest(ETCD_DEFRAGS, created):
             status = EtcdDefragStatus.from_object(current or {})
             if status.phase and status.phase.is_terminal:

@@ -31,7 +31,7 @@ from etcdmaint.quantities import format_size
 
 if TYPE_CHECKING:
     from etcdmaint.cli.source.connection import ConnectionOptions
-    from etcdmaint.defrag.rule import Rule
+    from etcdmaint.defrag.rule import DefragRule
     from etcdmaint.defrag.run import RunRequest
 
 _LIMITS = (
@@ -72,7 +72,7 @@ class RunOptions:
     size of their volumes.
     """
 
-    rule: Rule
+    rule: DefragRule
     limits: dict[str, Any]
     accept_down: frozenset[str]
     break_lock: bool
@@ -80,10 +80,10 @@ class RunOptions:
 
     def request(self, command: str, **more: Any) -> RunRequest:
         """Build the request for a run by this command."""
-        from etcdmaint.defrag.locking.lock import process_holder, shown
+        from etcdmaint.defrag.locking.lock import format_holder, process_holder
         from etcdmaint.defrag.run import RunRequest
 
-        name = f"etcdmaint {command} by {shown(process_holder())}"
+        name = f"etcdmaint {command} by {format_holder(process_holder())}"
         uid = str(uuid.uuid4())
         accept_down = self.accept_down
         return RunRequest(name=name, uid=uid, rule=self.rule, accept_down=accept_down, **more)
@@ -94,7 +94,11 @@ class RunOptions:
         `compacts` says whether history is dropped before the defragmentations. Raises InvalidInput if
         --accept-down or --member names no member, and EtcdError.
         """
-        from etcdmaint.defrag.duration.turn_limit import predict, still_valid, time_blocked
+        from etcdmaint.defrag.duration.turn_limit import (
+            describe_blocked_time,
+            predict,
+            recent_turns,
+        )
         from etcdmaint.defrag.member.turns import read_turns
         from etcdmaint.etcd.cluster import ask_any_voter
         from etcdmaint.etcd.types import MemberStatus
@@ -129,9 +133,9 @@ class RunOptions:
             )
         # *Turns* are the earlier defragmentations that etcd has a record of. They predict how long each member
         # is blocked.
-        turns = still_valid(turns, datetime.now(UTC))
+        turns = recent_turns(turns, datetime.now(UTC))
         expected = [predict(n, each.db_size_in_use, (), turns).seconds for n, each in up.items()]
-        blocked = time_blocked(max(expected, default=0.0), before_compaction=compacts)
+        blocked = describe_blocked_time(max(expected, default=0.0), before_compaction=compacts)
         return (
             f"{', '.join(down)} {'are' if down[1:] else 'is'} down. The others are defragmented one at a time, "
             f"each for {blocked}: meanwhile clients of that member wait for "
@@ -255,10 +259,10 @@ def rule_from(
     quota_usage_above: Fraction | None = None,
     fragmentation_above: Fraction | None = None,
     min_reclaim: int | None = None,
-) -> Rule:
+) -> DefragRule:
     """Build the rule. Raises InvalidInput if options contradict each other."""
     from etcdmaint.api.vocabulary import DEFAULT_FREE_SPACE_ABOVE, DEFAULT_MIN_RECLAIM
-    from etcdmaint.defrag.rule import Rule
+    from etcdmaint.defrag.rule import DefragRule
 
     if all_members or members:
         for flag, value in (
@@ -271,7 +275,7 @@ def rule_from(
             if value is not None:
                 fault = f"cannot be combined with {flag}. Each selects the members, so remove one"
                 raise InvalidInput("--member" if members else "--all", fault)
-        return Rule(all=True, members=frozenset(members))
+        return DefragRule(all=True, members=frozenset(members))
     floor = DEFAULT_FREE_SPACE_ABOVE if free_space_above is None else free_space_above
     if min_reclaim is None:
         min_reclaim = min(DEFAULT_MIN_RECLAIM, floor)
@@ -284,7 +288,7 @@ def rule_from(
             "--min-reclaim",
             f"{format_size(min_reclaim)} is more than --free-space-above {format_size(floor)}{default}",
         )
-    return Rule(
+    return DefragRule(
         free_space_above=floor,
         quota_usage_above=quota_usage_above,
         fragmentation_above=fragmentation_above,

@@ -23,13 +23,13 @@ from etcdmaint.cli.source_flag_advice import another_user_advice, is_source_flag
 from etcdmaint.defrag.notes import NoteReason
 from etcdmaint.defrag.record import (
     WOULD_DEFRAGMENT,
-    Ending,
     MemberRow,
+    RunOutcome,
     RunResult,
     reclaim_clause,
     would_reclaim,
 )
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import LockHeld, PermissionDenied
 from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE
 from etcdmaint.health.consistency import DIFFERENCE_REASONS
@@ -54,31 +54,31 @@ def for_wrong_name(message: str, step: str) -> tuple[str, str]:
 
 
 CODES = {
-    Ending.DONE: ExitCode.DONE,
-    Ending.FAILED: ExitCode.FAILED,
-    Ending.DEFERRED: ExitCode.NOT_NOW,
-    Ending.UNSAFE: ExitCode.FAILED,
-    Ending.HELD: ExitCode.NOT_NOW,
-    Ending.ALARM_LEFT: ExitCode.ALARM_LEFT,
-    Ending.STOPPED: ExitCode.INTERRUPTED,
+    RunOutcome.DONE: ExitCode.DONE,
+    RunOutcome.FAILED: ExitCode.FAILED,
+    RunOutcome.DEFERRED: ExitCode.NOT_NOW,
+    RunOutcome.UNSAFE: ExitCode.FAILED,
+    RunOutcome.HELD: ExitCode.NOT_NOW,
+    RunOutcome.ALARM_LEFT: ExitCode.ALARM_LEFT,
+    RunOutcome.STOPPED: ExitCode.INTERRUPTED,
 }
-REASONS = {Ending.ALARM_LEFT: "AlarmArmed", Ending.STOPPED: "Stopped"}
+REASONS = {RunOutcome.ALARM_LEFT: "AlarmArmed", RunOutcome.STOPPED: "Stopped"}
 """Reasons that the record of the run does not have."""
 
 UNREACHABLE = frozenset({"MemberUnreachable", "RPCTimeout", "ConnectionLost"})
 """Reasons of a run that was refused since a member does not answer."""
 
 _ADVICE = {
-    Ending.DEFERRED: "--wait DURATION waits for the cluster",
-    Ending.UNSAFE: "upgrade etcd first; or save a snapshot, and accept the risk of losing data with "
+    RunOutcome.DEFERRED: "--wait DURATION waits for the cluster",
+    RunOutcome.UNSAFE: "upgrade etcd first; or save a snapshot, and accept the risk of losing data with "
     "--allow-unsafe-version VERSION",
-    Ending.HELD: f"--wait DURATION waits for the lock; {BREAK_LOCK}",
-    Ending.ALARM_LEFT: "`etcdmaint rescue` also drops history, and `etcdmaint diagnose` says what fills etcd",
-    Ending.STOPPED: "the members that were not defragmented are as they were",
+    RunOutcome.HELD: f"--wait DURATION waits for the lock; {BREAK_LOCK}",
+    RunOutcome.ALARM_LEFT: "`etcdmaint rescue` also drops history, and `etcdmaint diagnose` says what fills etcd",
+    RunOutcome.STOPPED: "the members that were not defragmented are as they were",
 }
 _AFTER_WAITING = {
-    Ending.DEFERRED: "the time of --wait is over",
-    Ending.HELD: f"the time of --wait is over; {BREAK_LOCK}",
+    RunOutcome.DEFERRED: "the time of --wait is over",
+    RunOutcome.HELD: f"the time of --wait is over; {BREAK_LOCK}",
 }
 _LASTING = frozenset(
     {
@@ -127,7 +127,7 @@ class DefragResult(CommandResult):
         if on_terminal and self.run.state.rows and not self.run.state.dry_run:
             print_line()
         # `advise` prints the notes about an alarm that is still armed, so do not print them twice.
-        advised = on_terminal and self.run.ending is Ending.ALARM_LEFT
+        advised = on_terminal and self.run.ending is RunOutcome.ALARM_LEFT
         self.tell_except([self.run.state.alarm_notes] if advised else [], wide=wide)
 
     def tell_except(self, known: Collection[str], *, wide: bool, table: bool = True) -> None:
@@ -205,13 +205,13 @@ def _why(row: MemberRow) -> str:
     return ": ".join(filter(None, (row.reason, row.message)))
 
 
-def advise(result: RunResult, rule: Rule, *, full: bool, waited: bool) -> None:
+def advise(result: RunResult, rule: DefragRule, *, full: bool, waited: bool) -> None:
     """Say on standard error why the run did not succeed and what to do, or why no member was defragmented.
 
     `full`: NOSPACE was armed when the run began. `waited`: it had --wait.
     """
     # In a full etcd, `--all` gives back no more than the rule found.
-    full = full or result.ending is Ending.ALARM_LEFT
+    full = full or result.ending is RunOutcome.ALARM_LEFT
     for text in ("" if full else _not_due(result, rule), _describe_trouble(result, waited=waited)):
         if text:
             print_note(text)
@@ -228,21 +228,21 @@ def _describe_trouble(result: RunResult, *, waited: bool) -> str:
     """
     state = result.state
     ending = result.ending
-    if ending is Ending.DONE:
+    if ending is RunOutcome.DONE:
         return "; ".join(filter(None, map(_before_real_run, state.obstacles)))
     text = state.message or state.reason or ending.value
-    if ending is Ending.STOPPED:
+    if ending is RunOutcome.STOPPED:
         text = "stopped as asked"
-    elif ending is Ending.ALARM_LEFT:
+    elif ending is RunOutcome.ALARM_LEFT:
         text = state.alarm_notes or text
     # A run that has lost its lock ends as HELD too, but at once.
-    wait_ran_out = waited and (ending is Ending.DEFERRED or state.reason == LockHeld.reason)
+    wait_ran_out = waited and (ending is RunOutcome.DEFERRED or state.reason == LockHeld.reason)
     by_ending = _ADVICE | _AFTER_WAITING if wait_ran_out else _ADVICE
     advice = by_ending.get(ending) or advice_for(state.reason) or next_step(state.reason)
-    if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
+    if ending is RunOutcome.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
         advice = f"{advice}; {next_step(state.reason)}"
     elif state.reason in DIFFERENCE_REASONS or (
-        state.reason in _LASTING and ending is Ending.DEFERRED
+        state.reason in _LASTING and ending is RunOutcome.DEFERRED
     ):
         # The members' data or clusters differ, or the fault lasts. So do not advise --wait.
         advice = next_step(state.reason)
@@ -256,7 +256,7 @@ def _describe_trouble(result: RunResult, *, waited: bool) -> str:
 def _before_real_run(reason: str) -> str:
     """Say what removes an obstacle that a dry run has found."""
     if reason == LockHeld.reason:
-        return _ADVICE[Ending.HELD]
+        return _ADVICE[RunOutcome.HELD]
     return advice_for(reason) or next_step(reason)
 
 
@@ -265,12 +265,12 @@ def _none_is_due(rows: Collection[MemberRow]) -> bool:
     return all(row.reason == "BelowThreshold" for row in rows if row.role != MemberRole.LEARNER)
 
 
-def _not_due(result: RunResult, rule: Rule) -> str:
+def _not_due(result: RunResult, rule: DefragRule) -> str:
     """If every voter was below the rule's thresholds, return a sentence that says why; else ""."""
     rows = result.state.rows
     if not rows or not _none_is_due(rows):
         return ""
-    if result.state.noted(NoteReason.COMPACTING):
+    if result.state.note_texts_for(NoteReason.COMPACTING):
         return (
             "how much there is to give back is known only after the compaction; a run without --dry-run "
             "waits for it, for a limited time"

@@ -22,7 +22,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock, wait_for_event
 from etcdmaint.defrag.locking.lock import process_holder
 from etcdmaint.defrag.record import MemberRow, RunState
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest, Timing
 from etcdmaint.diagnosis.measuring.hashes import compare_hashes
 from etcdmaint.etcd.cluster import ClusterClient
@@ -271,7 +271,10 @@ async def compare_hashes_at(
 ) -> Comparison:
     """Compare the checksums of the members' data. `max_turn` is the seconds that one member may take."""
     request = RunRequest(
-        name="a comparison of checksums", uid=str(uuid.uuid4()), rule=Rule(), max_turn=max_turn
+        name="a comparison of checksums",
+        uid=str(uuid.uuid4()),
+        rule=DefragRule(),
+        max_turn=max_turn,
     )
     deps = TerminalRun(connection, {}, quiet=True).dependencies(request)
     return await compare_hashes(deps, connect=connection.connect)

@@ -36,11 +36,11 @@ from etcdmaint.cli.source_flag_advice import another_user_advice
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.defrag.dry_run import NOT_ROOT
 from etcdmaint.defrag.locking.lock import ClusterLockObserver
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.root_role import is_root
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import RunRequest
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
@@ -160,12 +160,12 @@ def _describe_refusal(why: str, remedy: str = "") -> str:
 def _request(call: AdvisedCall, **more: Any) -> RunRequest:
     """Build the request for the run that the advised command would make, without any waiting."""
     options = RunOptions(
-        call.rule or Rule(), {}, frozenset(call.accept_down), break_lock=False, yes=False
+        call.rule or DefragRule(), {}, frozenset(call.accept_down), break_lock=False, yes=False
     )
     return options.request(
         call.verb,
         allow_unsafe_version=call.unsafe_versions,
-        patience=0.0,
+        wait_limit_seconds=0.0,
         # Leases never stop a person's run, and the diagnosis has sampled them already.
         leader_transfer=LeaderTransfer.NEVER,
         **more,
@@ -182,7 +182,7 @@ async def _check_defrag(
     # The rule selects members by their free pages. If the plan compacts first, those are not free yet, and it
     # may select none now. So check them all.
     if call.after_compaction and not (call.rule and call.rule.members):
-        call = replace(call, rule=Rule(all=True))
+        call = replace(call, rule=DefragRule(all=True))
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
     deps = replace(deps, has_counted_keys=True)
     if live is not None:
@@ -193,13 +193,13 @@ async def _check_defrag(
             return copy_by_sample(live, status, metrics)
 
         deps = replace(deps, sample_copy=copy_size)
-    dry_run = await Sweep(deps, connect=connection.connect).run()
-    if dry_run.ending is not Ending.DONE:
+    dry_run = await Runner(deps, connect=connection.connect).run()
+    if dry_run.ending is not RunOutcome.DONE:
         raise dry_run.as_error()
     for reason, why in dry_run.state.obstacles.items():
         # An obstacle that no member's row has would stop the whole run.
         if all(row.reason != reason for row in dry_run.state.rows):
-            raise RunOver(Ending.FAILED, reason, why)
+            raise RunOver(RunOutcome.FAILED, reason, why)
     if not (skipped := [row for row in dry_run.state.rows if row.reason not in _NO_OBSTACLE]):
         return ""
     names = ", ".join(row.name for row in skipped)

@@ -104,7 +104,7 @@ class ClusterReport(ClusterSummary, CommandResult):
         return ""
 
     def _lock_line(self) -> str:
-        from etcdmaint.defrag.locking.lock import age, shown
+        from etcdmaint.defrag.locking.lock import format_holder, format_lock_age
 
         if self.lock_error:
             return f"Whether a run holds the lock of this cluster is not known: {self.lock_error}"
@@ -114,9 +114,9 @@ class ClusterReport(ClusterSummary, CommandResult):
         busy = ""
         if lock.member_id is not None:
             busy = f", defragmenting {names.get(lock.member_id, f'{lock.member_id:016x}')}"
-        since = age(lock.since, datetime.now(UTC))
+        since = format_lock_age(lock.since, datetime.now(UTC))
         run_name = f" for {lock.run}" if lock.run else ""
-        return f"The lock of this cluster is held by {shown(lock.holder)}{run_name}{since}{busy}."
+        return f"The lock of this cluster is held by {format_holder(lock.holder)}{run_name}{since}{busy}."
 
 
 async def survey(connection: ConnectionOptions) -> ClusterReport:

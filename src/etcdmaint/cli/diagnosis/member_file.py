@@ -81,7 +81,10 @@ async def noting_exits(cluster: ClusterClient, exited: set[int]) -> AsyncIterato
 
 def exits_when_full(connection: ConnectionOptions) -> bool:
     """Return whether this host's etcd exits together with the controllers, which a full etcd makes exit."""
-    return connection.place is not None and INSTALLERS[connection.place.profile].one_process
+    return (
+        connection.place is not None
+        and INSTALLERS[connection.place.profile].etcd_in_controller_process
+    )
 
 
 def does_not_stay_up(connection: ConnectionOptions, facts: Facts, *, has_exited: bool) -> bool:

@@ -24,10 +24,10 @@ from etcdmaint.cli.protection.without_probes import advise_rescue_without_probes
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.statefulset import EtcdInPods
 from etcdmaint.clock import SystemClock, wait_for_event
-from etcdmaint.defrag.duration.turn_limit import RESERVE, Turn, predict
+from etcdmaint.defrag.duration.turn_limit import DURATION_SAFETY_FACTOR, PastTurn, predict
 from etcdmaint.defrag.member.turns import read_turns_for_advice
-from etcdmaint.defrag.presence import Presence
-from etcdmaint.defrag.record import Ending, MemberRow, RunOver
+from etcdmaint.defrag.presence import MemberPresence
+from etcdmaint.defrag.record import MemberRow, RunOutcome, RunOver
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, StopRequested, TLSFailed
 from etcdmaint.etcd.cluster import ask_any_voter
@@ -42,7 +42,7 @@ _RETRIES = 3
 # Seconds that a rescue takes apart from its defragmentations, on a busy machine.
 _CHECK_SECONDS = 40.0
 _POLL_SECONDS = 2.0
-_TRANSIENT_ENDINGS = (Ending.DEFERRED, Ending.FAILED)
+_TRANSIENT_ENDINGS = (RunOutcome.DEFERRED, RunOutcome.FAILED)
 _T = TypeVar("_T")
 
 
@@ -73,18 +73,20 @@ class CrashLoop:
         if self.pods.uptime_when_full and presence is None:
             # The members may never all run together, so each is defragmented while it runs. Only the disarm of
             # NOSPACE waits for all.
-            # `presence.seen` has the last status of each member that has answered.
-            presence = Presence(deps.clock, cycle, grace=0.0)
-            presence.seen = {each.header.member_id: each for each in self._earlier_statuses}
+            # `presence.last_statuses` has the last status of each member that has answered.
+            presence = MemberPresence(deps.clock, cycle, grace=0.0)
+            presence.last_statuses = {
+                each.header.member_id: each for each in self._earlier_statuses
+            }
         # These are the waits for a member that has gone, for one that catches up, and between two health
         # checks.
         timing = replace(
             deps.timing,
             absence_limit=cycle,
             settle_limit=2 * cycle if self._earlier_statuses else cycle,
-            gate_interval=_POLL_SECONDS,
+            longest_retry_interval=_POLL_SECONDS,
         )
-        request = replace(deps.request, patience=cycle)
+        request = replace(deps.request, wait_limit_seconds=cycle)
         return replace(deps, timing=timing, request=request, presence=presence)
 
     async def outlast(
@@ -203,7 +205,7 @@ class CrashLoop:
         """
         return BACK_OFF + min(self.pods.uptime_when_full or 0.0, BACK_OFF)
 
-    async def recorded_turns(self) -> tuple[Turn, ...]:
+    async def recorded_turns(self) -> tuple[PastTurn, ...]:
         """Read the defragmentations that give the rate of the disk, if a probe limits the rescue's time."""
         if self.pods.uptime_when_full:
             with suppress(EtcdmaintError):
@@ -211,11 +213,12 @@ class CrashLoop:
                     return await read_turns_for_advice(cluster, SystemClock().now())
         return ()
 
-    def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[Turn]) -> None:
+    def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[PastTurn]) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""
         # RESERVE is a safety factor: a prediction of 40 s counts as 60 s.
         defrag_seconds = [
-            RESERVE * predict(row.member_id, row.db_size_in_use_before or 0, (), recorded).seconds
+            DURATION_SAFETY_FACTOR
+            * predict(row.member_id, row.db_size_in_use_before or 0, (), recorded).seconds
             for row in rows
         ]
         uptime = self.pods.uptime_when_full

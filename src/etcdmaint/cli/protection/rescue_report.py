@@ -2,7 +2,7 @@
 
 A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms the NOSPACE alarm.
 It may take several *runs* (`sweeps`), passes of defragmentation over the members. A run has a row for each
-member, and *notes*: sentences, each with a reason, by which `noted` finds them. A *brake* denies new objects of
+member, and *notes*: sentences, each with a reason, by which `note_texts_for` finds them. A *brake* denies new objects of
 one resource for a time. *Headroom* is the quota's last tenth.
 """
 
@@ -36,7 +36,7 @@ from etcdmaint.quantities import format_count, format_duration, format_size
 if TYPE_CHECKING:
     from etcdmaint.cli.defrag.outcome import DefragResult
     from etcdmaint.cli.storage.scan_report import ScannedResource
-    from etcdmaint.defrag.record import Ending, RunOver
+    from etcdmaint.defrag.record import RunOutcome, RunOver
     from etcdmaint.etcd.types import MemberStatus
     from etcdmaint.protection.rescue.rescue import Findings, Rescued
 
@@ -112,13 +112,13 @@ class RescueResult(CommandResult):
                 # it.
                 notes_to_skip = [
                     *self.known,
-                    *(state.noted(*STAYS_ARMED) if number < len(self.runs) else ()),
+                    *(state.note_texts_for(*STAYS_ARMED) if number < len(self.runs) else ()),
                 ]
                 if is_brief:
                     # The rescue's own message says these.
                     notes_to_skip += [note for note in state.note_texts if note in self.message]
                     notes_to_skip += (
-                        state.noted(NoteReason.ALARM_DISARMED)
+                        state.note_texts_for(NoteReason.ALARM_DISARMED)
                         if self.exit_code == ExitCode.DONE
                         else ()
                     )
@@ -164,7 +164,7 @@ def refused(
     The `statuses` are of the members that have answered. The `flags` lead another command to this etcd.
     """
     from etcdmaint.cli.defrag.outcome import CODES, UNREACHABLE
-    from etcdmaint.defrag.record import Ending
+    from etcdmaint.defrag.record import RunOutcome
     from etcdmaint.health.versions import refused_releases
 
     step = _next_step(refusal.ending, refusal.reason, flags)
@@ -179,7 +179,7 @@ def refused(
             step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
     # This changes both only if a member's certificate lacks its address.
     why, step = for_wrong_name(str(refusal), step)
-    if refusal.ending is Ending.UNSAFE:
+    if refusal.ending is RunOutcome.UNSAFE:
         unsafe = refused_releases((each.version for each in statuses), "")
         step = _unsafe_advice(tuple(unsafe))
     advice = f"nothing was touched; {step}" if step else "nothing was touched"
@@ -219,14 +219,14 @@ def result_of(
     host profile, which shows how etcd was installed. `flags` are as for `refused`.
     """
     from etcdmaint.cli.defrag.outcome import CODES, REASONS, DefragResult
-    from etcdmaint.defrag.record import Ending
+    from etcdmaint.defrag.record import RunOutcome
 
     step = _next_step(rescued.ending, rescued.reason, flags) or "run this again to go on"
     advice = f"what was done stands; {step}"
     blames_live_data = False
-    if rescued.ending is Ending.DONE:
+    if rescued.ending is RunOutcome.DONE:
         advice = ""
-    elif rescued.ending is Ending.ALARM_LEFT:
+    elif rescued.ending is RunOutcome.ALARM_LEFT:
         other_cause = _other_cause_advice(rescued)
         # A row is `known` if it is a Kubernetes resource. Without any rows, assume that etcd stores some.
         kubernetes = not largest or any(each.known for each in largest)
@@ -234,11 +234,11 @@ def result_of(
             rescued, profile, with_brake=with_brake, kubernetes=kubernetes
         )
         blames_live_data = not other_cause
-    elif rescued.ending is Ending.UNSAFE:
+    elif rescued.ending is RunOutcome.UNSAFE:
         advice = _unsafe_advice(rescued.unsafe_versions)
     code = CODES[rescued.ending]
     reason = REASONS.get(rescued.ending, rescued.reason)
-    if rescued.ending is Ending.DONE and rescued.brake_failed:
+    if rescued.ending is RunOutcome.DONE and rescued.brake_failed:
         code = ExitCode.FAILED
         reason = "NotBraked"
         advice = "stop the writer now, or etcd fills again"
@@ -264,16 +264,16 @@ def _diagnose(flags: str) -> str:
     return f"`etcdmaint diagnose {flags}`" if flags else "`etcdmaint diagnose`"
 
 
-def _next_step(ending: Ending, reason: str, flags: str) -> str:
+def _next_step(ending: RunOutcome, reason: str, flags: str) -> str:
     """Return the advice for this ending and reason. It adds a rescue's cases to the general `next_step`."""
     from etcdmaint.cli.defrag.outcome import UNREACHABLE
-    from etcdmaint.defrag.record import Ending
+    from etcdmaint.defrag.record import RunOutcome
 
-    if ending is Ending.FAILED and reason in UNREACHABLE:
+    if ending is RunOutcome.FAILED and reason in UNREACHABLE:
         return after_silence(reason, flags)
-    if ending is Ending.FAILED and (advice := advice_for(reason)):
+    if ending is RunOutcome.FAILED and (advice := advice_for(reason)):
         return advice  # the login fails, for example
-    return next_step(reason) or (BREAK_LOCK if ending is Ending.HELD else advice_for(reason))
+    return next_step(reason) or (BREAK_LOCK if ending is RunOutcome.HELD else advice_for(reason))
 
 
 def _unsafe_advice(versions: tuple[str, ...]) -> str:
@@ -317,7 +317,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
         return f"{CUT_OFF_REMEDY.lower()}, then run this again"
     full = _full_files(rescued)
     if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
-        if last.noted(NoteReason.LEARNER_FULL):
+        if last.note_texts_for(NoteReason.LEARNER_FULL):
             return (
                 f"etcd does not defragment a learner: stop it, run `{offline_commands.DEFRAGMENT}` as root on "
                 "its host and start it, then run this again"

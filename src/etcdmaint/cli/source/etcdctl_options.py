@@ -13,7 +13,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.transport.access import Access, Tls
-from etcdmaint.host.known_places import DEFAULT_ENDPOINT, LOCAL_ENDPOINTS, KnownPlace
+from etcdmaint.host.known_places import DEFAULT_ENDPOINT, LOCAL_ENDPOINTS, HostProfile
 from etcdmaint.host.selinux import advice_in_pod
 
 
@@ -29,7 +29,7 @@ def target_from(
     insecure_transport: bool | None = None,
     insecure_skip_tls_verify: bool | None = None,
     allow_plaintext_password: bool = False,
-    place: KnownPlace | None = None,
+    place: HostProfile | None = None,
 ) -> Target:
     """Return the Target that etcdctl's options describe. Reads their files, and may ask for the password.
 

@@ -2,12 +2,12 @@
 
 `checklist.py` has their order. Each returns GO, or a verdict that makes the run wait or fail.
 
-`context.seen` has the members' answers. `request.unattended` is true for an EtcdDefrag, as opposed to a
+`context.observation` has the members' answers. `request.unattended` is true for an EtcdDefrag, as opposed to a
 command, and `request.of_policy` if an EtcdDefragPolicy has created it. A member is *due* if the run's rule
 selects it.
 
-A *run* is one pass of defragmentation over the members. `context.view` asks the cluster and remembers the
-answers, `context.record` has the run's progress, and `context.deps` its request, clock and time limits.
+A *run* is one pass of defragmentation over the members. `context.cluster_view` asks the cluster and remembers the
+answers, `context.record_writer` has the run's progress, and `context.deps` its request, clock and time limits.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from etcdmaint.defrag.checks.result import GO, BoundedWait, RunCheckResult, Verd
 from etcdmaint.defrag.hold import find_hold
 from etcdmaint.defrag.members import judge_member
 from etcdmaint.defrag.notes import NoteReason, RunNote
-from etcdmaint.defrag.record import Ending, MemberRow, RunOver
+from etcdmaint.defrag.record import MemberRow, RunOutcome, RunOver
 from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, UnsafeEtcdVersion
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.consistency import RECOUNT_AFTER_SECONDS, MembersDiffer
@@ -34,17 +34,17 @@ from etcdmaint.health.versions import find_hazards, refused_releases
 async def not_paused(context: CheckContext) -> RunCheckResult:
     """Connect to the cluster. Wait while it is not ready, or an annotation pauses the run."""
     try:
-        await context.view.reach()
+        await context.cluster_view.connect_to_current_target()
     except ClusterNotReady as error:
         return wait(error)
     return GO
 
 
 async def healthy(context: CheckContext) -> RunCheckResult:
-    """Ask every member, and wait unless the cluster is healthy. Sets `context.seen`."""
+    """Ask every member, and wait unless the cluster is healthy. Sets `context.observation`."""
     try:
-        context.seen = await context.view.observe(patient=True)
-        require_healthy(context.seen, desired=context.view.target.desired_members)
+        context.observation = await context.cluster_view.observe(patient=True)
+        require_healthy(context.observation, desired=context.cluster_view.target.desired_members)
     except ClusterNotHealthy as error:
         return wait(error)
     return GO
@@ -55,11 +55,12 @@ async def same_data(context: CheckContext) -> RunCheckResult:
 
     A thorough comparison delays writes, so one that has passed is repeated only after a minute.
     """
-    # `compare` sets `counted_at` whenever a thorough comparison passes.
+    # `require_same_data` sets `data_compared_at` whenever a thorough comparison passes.
     began = context.deps.clock.monotonic()
     try:
-        await context.view.compare(
-            context.seen, thorough=began - context.view.counted_at > RECOUNT_AFTER_SECONDS
+        await context.cluster_view.require_same_data(
+            context.observation,
+            thorough=began - context.cluster_view.data_compared_at > RECOUNT_AFTER_SECONDS,
         )
     except MembersDiffer as error:
         return wait(error)
@@ -68,33 +69,37 @@ async def same_data(context: CheckContext) -> RunCheckResult:
     return await healthy(context) if waited else GO
 
 
-def pages_read(context: CheckContext) -> RunCheckResult:
+def metrics_were_read(context: CheckContext) -> RunCheckResult:
     """Wait for a few more tries if a member's /metrics were readable, and have now timed out."""
-    # `awaited` counts this try. It returns no member after the last try, under an alarm, or in a rescue of a
+    # `members_to_retry` counts this try. It returns no member after the last try, under an alarm, or in a rescue of a
     # full etcd. The run then goes on without those metrics.
-    late = context.view.late_pages.awaited(
-        context.seen, context.view.target.access.memory.metrics_endpoints
+    late = context.cluster_view.metrics_retries.members_to_retry(
+        context.observation, context.cluster_view.target.access.memory.metrics_endpoints
     )
     if not late:
         return GO
-    names = ", ".join(map(context.seen.name, late))
+    names = ", ".join(map(context.observation.name, late))
     why = f"/metrics of {names} has timed out, so a backup is not ruled out"
     return wait(BoundedWait("MetricsTimedOut", f"{why}. The run tries again for a minute"))
 
 
 def safe_release(context: CheckContext) -> RunCheckResult:
     """Refuse etcd releases whose defragmentation loses data, and warn of others."""
-    members = context.seen.members if context.deps.request.defragment else ()
-    versions = [status.version for each in members if (status := context.seen.status(each.id))]
+    members = context.observation.members if context.deps.request.defragment else ()
+    versions = [
+        status.version for each in members if (status := context.observation.status(each.id))
+    ]
     if refused := refused_releases(versions, context.deps.request.allow_unsafe_version):
         message = "; ".join(refused.values())
         if context.deps.request.unattended:
-            message = f"{message}. {_unsafe_release_advice(versions, of_policy=context.deps.request.of_policy)}"
-        return fail(RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message))
+            message = f"{message}. {_unsafe_release_advice(versions, of_policy=context.deps.request.created_by_policy)}"
+        return fail(RunOver(RunOutcome.UNSAFE, UnsafeEtcdVersion.reason, message))
     for version in versions:
         for _, sentence in find_hazards(version):
-            if context.record.note(RunNote(NoteReason.OTHER, sentence)):
-                context.record.event(EventSeverity.WARNING, UnsafeEtcdVersion.reason, sentence)
+            if context.record_writer.note(RunNote(NoteReason.OTHER, sentence)):
+                context.record_writer.event(
+                    EventSeverity.WARNING, UnsafeEtcdVersion.reason, sentence
+                )
     return GO
 
 
@@ -108,18 +113,20 @@ def _unsafe_release_advice(versions: list[str], *, of_policy: bool) -> str:
     )
 
 
-async def not_left_to_a_person(context: CheckContext) -> RunCheckResult:
+async def protection_not_on_hold(context: CheckContext) -> RunCheckResult:
     """Wait while quota protection deliberately leaves etcd full (`defrag/hold.py`).
 
     A dry run passes here, and reports that later with its other obstacles.
     """
-    hold = None if context.deps.request.dry_run else await find_hold(context.lock, context.seen)
+    hold = (
+        None if context.deps.request.dry_run else await find_hold(context.lock, context.observation)
+    )
     return wait(hold) if hold else GO
 
 
 def record_passed_check(context: CheckContext) -> RunCheckResult:
     """Record that the health check has passed, which allows calls for `Timing.gate_keeps` seconds."""
-    context.view.note_passed(context.seen)
+    context.cluster_view.record_passed_check(context.observation)
     return GO
 
 
@@ -131,7 +138,9 @@ async def pause_without_lock(context: CheckContext) -> RunCheckResult:
     therefore need no sleep.
     """
     deps = context.deps
-    if deps.request.defragment and not (context.lock.held or context.lock.is_noticed):
+    if deps.request.defragment and not (
+        context.lock.has_key_or_ticket or context.lock.has_shrunk_a_file
+    ):
         longest = deps.timing.lockless_pause
         seconds = random.uniform(longest / 4, longest)  # noqa: S311 - no secret
         await wait_for_event(deps.clock, seconds, deps.stop)
@@ -141,7 +150,7 @@ async def pause_without_lock(context: CheckContext) -> RunCheckResult:
 def no_other_defragmenter(context: CheckContext) -> RunCheckResult:
     """Fail a run without the lock if another client has defragmented a member."""
     try:
-        context.lock.check_foreign(context.seen)
+        context.lock.check_foreign(context.observation)
     except RunOver as error:
         return fail(error)
     return GO
@@ -150,15 +159,15 @@ def no_other_defragmenter(context: CheckContext) -> RunCheckResult:
 async def caught_up(context: CheckContext) -> RunCheckResult:
     """After each defragmentation, wait until every voter has kept up in several checks in a row."""
     # A member was defragmented since the voters were last seen to have caught up.
-    if context.settled < context.record.state.defragmented:
+    if context.defragmented_when_caught_up < context.record_writer.state.defragmented:
         # A full etcd stores no writes that could set a member back. Without a ticket, the time between the
         # samples lets a call arrive that another run has just sent.
-        at_once = AlarmKind.NOSPACE in context.view.alarms and context.lock.tickets.held
+        at_once = AlarmKind.NOSPACE in context.cluster_view.alarms and context.lock.tickets.held
         try:
-            await context.view.settled(at_once=at_once)
+            await context.cluster_view.require_caught_up(at_once=at_once)
         except (ClusterNotHealthy, ClusterNotReady) as error:
             return wait(error)
-        context.settled = context.record.state.defragmented
+        context.defragmented_when_caught_up = context.record_writer.state.defragmented
     return GO
 
 
@@ -168,18 +177,22 @@ def room_for_run(context: CheckContext) -> RunCheckResult:
     Only a policy's run, or one that is set to wait for writes, waits for that.
     """
     request = context.deps.request
-    target = context.view.target
+    target = context.cluster_view.target
     now = context.deps.clock.now()
     for voter in (
-        context.seen.voters if request.of_policy or context.deps.waits_for_writes() else ()
+        context.observation.voters
+        if request.created_by_policy or context.deps.may_wait_for_fewer_writes()
+        else ()
     ):
-        row = MemberRow(name=context.seen.name(voter.id), member_id=voter.id)
+        row = MemberRow(name=context.observation.name(voter.id), member_id=voter.id)
         # The row stays Pending if the member is due.
         if (
-            judge_member(request.rule, target, context.seen, row, now).outcome
+            judge_member(request.rule, target, context.observation, row, now).outcome
             is MemberOutcome.PENDING
         ):
-            result = quota.check_writes(context.view.load.inputs(target, voter.id, 0.0))
+            result = quota.check_writes(
+                context.cluster_view.write_load.quota_check_inputs(target, voter.id, 0.0)
+            )
             if result.verdict is Verdict.WAIT:
                 return result
     return GO
@@ -187,20 +200,22 @@ def room_for_run(context: CheckContext) -> RunCheckResult:
 
 def time_for_run(context: CheckContext) -> RunCheckResult:
     """Fail unless all members can be defragmented before the deadline, even at their timeouts."""
-    return time_for(
-        context, context.deps.timing.sweep_seconds(context.view.timeouts.values()), "the run"
+    return check_time_left(
+        context,
+        context.deps.timing.longest_run_seconds(context.cluster_view.turn_timeouts.values()),
+        "the run",
     )
 
 
 def before_deadline(context: CheckContext) -> RunCheckResult:
     """Fail if the run's deadline has passed."""
-    return time_for(context, 0, "the rest of the members")
+    return check_time_left(context, 0, "the rest of the members")
 
 
-def time_for(context: CheckContext, seconds: float, what: str) -> RunCheckResult:
+def check_time_left(context: CheckContext, seconds: float, what: str) -> RunCheckResult:
     """Fail unless `seconds` remain until the deadline. `what` names the work in the message."""
     try:
-        context.view.check_time(seconds, what)
+        context.cluster_view.check_time(seconds, what)
     except RunOver as error:
         return fail(error)
     return GO

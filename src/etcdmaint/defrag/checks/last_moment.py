@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from etcdmaint.defrag.checks.cluster import time_for
+from etcdmaint.defrag.checks.cluster import check_time_left
 from etcdmaint.defrag.checks.context import PendingCall
 from etcdmaint.defrag.checks.result import GO, RunCheckResult, Verdict, fail, wait
 from etcdmaint.errors import LockLost, StopRequested
@@ -21,7 +21,7 @@ def not_stopped(call: PendingCall) -> RunCheckResult:
 
 def is_outdated(call: PendingCall) -> bool:
     """Whether the last health check is too old, as after a slow read of the leases."""
-    return call.view.outdated
+    return call.cluster_view.health_check_is_outdated
 
 
 def is_outdated_or_unlocked(call: PendingCall) -> bool:
@@ -30,39 +30,49 @@ def is_outdated_or_unlocked(call: PendingCall) -> bool:
     Without that lock, another client may just have begun. Earlier releases of etcdmaint do not see the tickets
     that replace it under NOSPACE.
     """
-    return call.lock.tickets.held or not call.lock.locked or call.view.outdated
+    return (
+        call.lock.tickets.held
+        or not call.lock.has_lock_key
+        or call.cluster_view.health_check_is_outdated
+    )
 
 
 async def try_lock(call: PendingCall) -> RunCheckResult:
     """If the run has no lock, try to take it now, since etcd may accept writes again."""
-    if not call.lock.held:
+    if not call.lock.has_key_or_ticket:
         await call.lock.take()
     return GO
 
 
 def still_leads(call: PendingCall) -> RunCheckResult:
     """Pass if the member is still the leader, and another voter can take over."""
-    return GO if call.seen.leader == call.row.member_id and len(call.seen.voters) > 1 else _CHANGED
+    return (
+        GO
+        if call.observation.leader == call.row.member_id and len(call.observation.voters) > 1
+        else _CHANGED
+    )
 
 
 def same_role(call: PendingCall) -> RunCheckResult:
     """Pass if the member is still in the cluster, and has not become the leader."""
-    leads = call.seen.leader == call.row.member_id
-    present = any(member.id == call.row.member_id for member in call.seen.members)
-    return _CHANGED if not present or (leads and not call.led) else GO
+    leads = call.observation.leader == call.row.member_id
+    present = any(member.id == call.row.member_id for member in call.observation.members)
+    return _CHANGED if not present or (leads and not call.was_leader) else GO
 
 
 def time_for_member(call: PendingCall) -> RunCheckResult:
     """Fail unless the call's timeout ends before the run's deadline."""
-    return time_for(call, call.timeout, f"member {call.row.name}")
+    return check_time_left(call, call.timeout, f"member {call.row.name}")
 
 
 async def lock_names_member(call: PendingCall) -> RunCheckResult:
     """Write the member into the lock, which proves that the run still holds it."""
     member_id = call.row.member_id
-    client = call.lock.client(prefer=call.seen.leader)
+    client = call.lock.client(prefer=call.observation.leader)
     try:
-        await call.lock.mark(member_id, call.seen.metrics.get(member_id), client, call.timeout)
+        await call.lock.mark_member(
+            member_id, call.observation.metrics.get(member_id), client, call.timeout
+        )
     except LockLost as error:
         return fail(error)
     return GO

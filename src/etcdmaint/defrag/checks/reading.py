@@ -1,11 +1,11 @@
 """Warms a member's page cache before its defragmentation, while it still serves (docs/decisions/0105).
 
-A defragmentation waits for the disk once for each page that is not cached, with the member blocked. So `Steps`
+A defragmentation waits for the disk once for each page that is not cached, with the member blocked. So `RunSteps`
 first has the member *read* its file, by the Hash RPC. A read cannot be cancelled, and a Defragment would block
 the member and wait for it. So the run follows a read that gives no answer until it has ended.
 
 The *candidate* is the member that is about to be defragmented: `row` is its entry in the run's record, and
-`seen` has the answers of the last health check. A BoundedWait makes the run wait and check again. A *rescue*
+`observation` has the answers of the last health check. A BoundedWait makes the run wait and check again. A *rescue*
 compacts and defragments a full etcd.
 """
 
@@ -15,7 +15,7 @@ import asyncio
 from dataclasses import replace
 
 from etcdmaint.defrag.checks import quota
-from etcdmaint.defrag.checks.context import Candidate
+from etcdmaint.defrag.checks.context import MemberCheckContext
 from etcdmaint.defrag.checks.result import BoundedWait
 from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.record import READING_FILE
@@ -25,19 +25,19 @@ from etcdmaint.task_group import TaskGroup
 _MAX_BROKEN_CONNECTIONS = 3
 
 
-def should_warm_cache(candidate: Candidate) -> bool:
+def should_warm_cache(candidate: MemberCheckContext) -> bool:
     """Return whether the member has room, in the quota and on its disk, to read its file first.
 
     A rescue never reads, because its compaction has just done so.
     """
     member_id = candidate.row.member_id
-    target = candidate.view.target
-    inputs = candidate.view.load.inputs(target, member_id, 0.0)
-    if candidate.deps.is_rescue or not quota.read_fits(inputs):
+    target = candidate.cluster_view.target
+    inputs = candidate.cluster_view.write_load.quota_check_inputs(target, member_id, 0.0)
+    if candidate.deps.is_rescue or not quota.has_room_for_cache_warmup(inputs):
         return False
     sizes = inputs.sizes
-    status = candidate.seen.status(member_id)
-    metrics = candidate.seen.metrics.get(member_id)
+    status = candidate.observation.status(member_id)
+    metrics = candidate.observation.metrics.get(member_id)
     # No freed page is reused during a read, so a compaction can grow the file to twice the bytes in use.
     grown = replace(sizes, db_size=max(sizes.db_size, 2 * sizes.db_size_in_use))
     return not why_copy_does_not_fit(target, status, metrics, grown, urgent=False)
@@ -46,11 +46,11 @@ def should_warm_cache(candidate: Candidate) -> bool:
 class CacheWarmup:
     """Starts and follows the reads of one run: one at a time, and at most one for each member."""
 
-    def __init__(self, candidate: Candidate) -> None:
+    def __init__(self, candidate: MemberCheckContext) -> None:
         self._candidate = candidate
         self._lock = candidate.lock
         self._deps = candidate.deps
-        self.asked: set[int] = set()
+        self.asked_member_ids: set[int] = set()
         """The members that were asked to read."""
         self._unanswered: int | None = None
         """The member whose read has given no answer, and may still be running."""
@@ -68,8 +68,8 @@ class CacheWarmup:
         member_id = self._candidate.row.member_id
         if self._is_reading(member_id):
             raise self._wait_error(member_id)
-        if member_id not in self.asked and should_warm_cache(self._candidate):
-            self.asked.add(member_id)
+        if member_id not in self.asked_member_ids and should_warm_cache(self._candidate):
+            self.asked_member_ids.add(member_id)
             self._broken_connections = 0
             self._began = self._deps.clock.monotonic()
             if not await self._ends_within(member_id, self._deps.timing.queue_interval):
@@ -87,9 +87,11 @@ class CacheWarmup:
         if self._is_reading(member_id) is None:
             # /metrics does not show the read. So send a second one, which does not end before the first.
             waiting = self._wait_error(member_id)
-            await self._lock.record.save(reason=waiting.reason, message=str(waiting))
+            await self._lock.record_writer.save(reason=waiting.reason, message=str(waiting))
             # It may have ended while the run waited for something else, so that time does not count.
-            self._began = self._deps.clock.monotonic() - self._candidate.turns.reads[member_id]
+            self._began = (
+                self._deps.clock.monotonic() - self._candidate.turns.cache_warmup_seconds[member_id]
+            )
             has_ended = await self._ends_within(member_id, self._deps.timing.settle_limit)
             self._record_read_time(member_id)
             if not has_ended:
@@ -106,7 +108,7 @@ class CacheWarmup:
 
     def _is_reading(self, member_id: int) -> bool | None:
         """Return whether any client's read runs on the member, or None if its /metrics do not show that."""
-        metrics = self._candidate.seen.metrics.get(member_id)
+        metrics = self._candidate.observation.metrics.get(member_id)
         # A release that does not count every call (`undercounts_grpc_calls`) gives None for no reads. It has shown this
         # one, so None now means that it has ended. `hash_calls_in_flight` is the number of Hash calls in progress.
         if metrics and metrics.undercounts_grpc_calls and self._seen_in_metrics:
@@ -118,10 +120,12 @@ class CacheWarmup:
         )
 
     def _record_read_time(self, member_id: int) -> None:
-        self._candidate.turns.reads[member_id] = self._deps.clock.monotonic() - self._began
+        self._candidate.turns.cache_warmup_seconds[member_id] = (
+            self._deps.clock.monotonic() - self._began
+        )
 
     def _wait_error(self, member_id: int) -> BoundedWait:
-        message = f"{self._candidate.seen.name(member_id)} reads its file into memory, and serves meanwhile"
+        message = f"{self._candidate.observation.name(member_id)} reads its file into memory, and serves meanwhile"
         return BoundedWait(READING_FILE, message)
 
     async def _ends_within(self, member_id: int, seconds: float) -> bool:
@@ -137,7 +141,7 @@ class CacheWarmup:
     async def _send_hash(self, member_id: int, seconds: float) -> bool:
         """Call Hash, and return whether the read counts as ended. It does after three broken connections."""
         try:
-            await self._lock.view.cluster.client(member_id).hash(timeout=seconds)
+            await self._lock.cluster_view.cluster.client(member_id).hash(timeout=seconds)
         except RPCTimeout:
             return False
         except (ConnectionLost, MemberUnreachable):

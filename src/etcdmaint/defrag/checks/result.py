@@ -30,10 +30,10 @@ class RunCheckResult:
     message: str = ""
     warnings: tuple[RunNote, ...] = ()
     error: EtcdmaintError | None = None
-    """Its class tells `Sweep` how to wait or fail. After a WAIT without one, the checks restart at once."""
+    """Its class tells `Runner` how to wait or fail. After a WAIT without one, the checks restart at once."""
     move_leader: bool = False
     """Whether leadership must move away before the member is defragmented."""
-    keys_expire_in: float = 0.0
+    seconds_until_keys_expire: float = 0.0
     """For a skipped leader, the seconds until the keys that prevent the transfer have expired."""
 
     def enforce(self) -> bool:
@@ -57,15 +57,15 @@ def fail(error: EtcdmaintError) -> RunCheckResult:
 
 
 class NoRoom(ClusterNotReady):
-    """The writes during this member's defragmentation, of `expected` seconds, might fill etcd.
+    """The writes during this member's defragmentation, of `expected_defrag_seconds` seconds, might fill etcd.
 
     The run releases the lock while it waits, because that can last until its deadline.
     """
 
-    def __init__(self, reason: str, message: str, member_id: int, expected: float) -> None:
+    def __init__(self, reason: str, message: str, member_id: int, expected_seconds: float) -> None:
         super().__init__(reason, message)
         self.member_id = member_id
-        self.expected = expected
+        self.expected_defrag_seconds = expected_seconds
 
 
 class BoundedWait(ClusterNotReady):

@@ -12,14 +12,14 @@ from etcdmaint.health.observation import ClusterStatus
 PROBES_UNKNOWN = "The time that liveness probes allow is not known"
 
 
-def unchecked(
-    target: Target, observation: ClusterStatus, blind: Collection[int], *, lacks_limit: bool
+def notes_on_skipped_checks(
+    target: Target, observation: ClusterStatus, member_ids: Collection[int], *, lacks_limit: bool
 ) -> Iterator[RunNote]:
     """Yield what is not checked, and the setting that would enable it.
 
-    `blind` is as in `without_metrics`. `lacks_limit` says that neither probes nor a setting limit a turn.
+    `member_ids` is as in `notes_on_missing_metrics`. `lacks_limit` says that neither probes nor a setting limit a turn.
     """
-    yield from without_metrics(target, observation, blind)
+    yield from notes_on_missing_metrics(target, observation, member_ids)
     if unknown := unknown_disks(target, observation):
         whose = f" for {', '.join(unknown)}" if len(unknown) < len(observation.voters) else ""
         text = f"Room on the disk is not checked: set {target.setting_names.volume_size}{whose}"
@@ -30,7 +30,7 @@ def unchecked(
         )
 
 
-def without_metrics(
+def notes_on_missing_metrics(
     target: Target, observation: ClusterStatus, member_ids: Collection[int]
 ) -> Iterator[RunNote]:
     """Yield what is not checked if the /metrics of one of these members could not be read."""

@@ -22,12 +22,12 @@ class MetricsRetries:
 
     def __init__(self, deps: RunDependencies) -> None:
         self.timeouts: dict[int, float] = {}
-        self.missed: set[int] = set()
+        self.timed_out_member_ids: set[int] = set()
         """The members whose /metrics were readable, and have timed out in this run."""
         self._deps = deps
         self._tries = 0
 
-    def awaited(self, observation: ClusterStatus, readable: ReadableMetrics) -> list[int]:
+    def members_to_retry(self, observation: ClusterStatus, readable: ReadableMetrics) -> list[int]:
         """Return the members whose /metrics must be tried again, and count that try.
 
         After the last try, they are removed from `readable`, and the run goes on without their metrics.
@@ -37,7 +37,7 @@ class MetricsRetries:
             for m in observation.members
             if m.id in readable and observation.metrics.get(m.id) is None
         ]
-        self.missed.update(late)
+        self.timed_out_member_ids.update(late)
         # A wait would prolong an outage.
         if not late or observation.alarms or self._deps.is_rescue:
             self._tries = 0

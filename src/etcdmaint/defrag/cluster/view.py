@@ -6,7 +6,7 @@ share one `ClusterView`. A *turn* is the defragmentation of one member.
 
 The *target* is those settings, as `environment.look` reads them. A member is left out as *down* if it does not
 answer and a person has accepted that (`accept_down`), or if the rescue of a full etcd has seen it stop
-(`presence.left_out`).
+(`presence.members_to_leave_out`).
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Self
 
 from etcdmaint.defrag.cluster.metrics_retries import MetricsRetries
 from etcdmaint.defrag.cluster.write_load import WriteLoad
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotReady, EtcdmaintError, MemberUnreachable, WrongMember
@@ -135,9 +135,9 @@ class ClusterConnection:
 class ClusterView(ClusterConnection):
     """The connection of one run, with its latest observations and its deadline.
 
-    A health check calls `reach`, `observe` and `compare`, and `note_passed` if all is well. From `reach` until
-    then, the view is `refused` and `outdated`. `load` measures the writes from the checks that pass, and
-    `slow_metrics_timeouts` tracks the members whose /metrics have timed out.
+    A health check calls `connect_to_current_target`, `observe` and `require_same_data`, and `record_passed_check` if all is well. From `connect_to_current_target` until
+    then, the view is `health_check_not_passed` and `health_check_is_outdated`. `write_load` measures the writes from the checks that pass, and
+    `metrics_retries` tracks the members whose /metrics have timed out.
     """
 
     def __init__(
@@ -152,22 +152,22 @@ class ClusterView(ClusterConnection):
         self._record = record
         self._began = 0.0
         self.target = Target(seeds=())
-        self.load = WriteLoad(deps)
-        self.late_pages = MetricsRetries(deps)
-        self.timeouts: dict[int, float] = {}
+        self.write_load = WriteLoad(deps)
+        self.metrics_retries = MetricsRetries(deps)
+        self.turn_timeouts: dict[int, float] = {}
         """By member ID: the longest timeout computed for its turn so far. The deadline grows with these."""
-        self.refused = False
+        self.health_check_not_passed = False
         """Whether the latest health check has not passed, or not yet."""
-        self.observed: ClusterStatus | None = None
+        self.latest_observation: ClusterStatus | None = None
         """The members' answers in that check, or None if it ended before they were asked."""
         self.alarms: frozenset[AlarmKind] = frozenset()
         """The alarms that were armed when a member last answered."""
-        self.first: ClusterStatus | None = None
+        self.first_healthy_observation: ClusterStatus | None = None
         """The members' answers in the first health check that passed."""
         self.is_redirected = False
-        """Whether `reach_somehow` last found that the target has changed, and leads to another cluster."""
-        self._target_read_at = self._passed_at = self.counted_at = -math.inf
-        """`counted_at` is when the members' data last passed a thorough comparison."""
+        """Whether `reconnect_or_keep_connection` last found that the target has changed, and leads to another cluster."""
+        self._target_read_at = self._passed_at = self.data_compared_at = -math.inf
+        """`data_compared_at` is when the members' data last passed a thorough comparison."""
         self._pending_count = 0
         """How many members had no outcome when the target was last read."""
 
@@ -176,59 +176,63 @@ class ClusterView(ClusterConnection):
         self._began = self._deps.clock.monotonic()
         if presence := self._deps.presence:
             # The runs of one rescue follow each other at once, and share their comparisons.
-            self.counted_at = presence.counted_at
+            self.data_compared_at = presence.data_compared_at
         if self._deps.has_counted_keys:
-            self.counted_at = self._began
+            self.data_compared_at = self._began
         for row in self._record.state.rows:
-            self.allow(row.member_id, row.db_size_in_use_before or row.db_size_before or 0)
+            self.allot_turn_timeout(
+                row.member_id, row.db_size_in_use_before or row.db_size_before or 0
+            )
 
-    def allow(self, member_id: int, size: int, expected: float = 0.0) -> float:
-        """Return the timeout of a turn for `size` bytes in use and `expected` seconds.
+    def allot_turn_timeout(self, member_id: int, size: int, expected_seconds: float = 0.0) -> float:
+        """Return the timeout of a turn for `size` bytes in use and `expected_seconds` seconds.
 
         This also moves the run's deadline, if the member's timeout has grown.
         """
-        timeout = self._deps.timing.member_timeout(size, expected)
-        self.timeouts[member_id] = max(timeout, self.timeouts.get(member_id, 0.0))
+        timeout = self._deps.timing.member_timeout(size, expected_seconds)
+        self.turn_timeouts[member_id] = max(timeout, self.turn_timeouts.get(member_id, 0.0))
         return timeout
 
     @property
-    def age(self) -> float:
+    def run_age_seconds(self) -> float:
         """Seconds since the run was asked for."""
-        return self._deps.request.age + self._deps.clock.monotonic() - self._began
+        return self._deps.request.age_seconds + self._deps.clock.monotonic() - self._began
 
     @property
-    def remaining(self) -> float:
+    def seconds_until_deadline(self) -> float:
         """Seconds until the run's deadline."""
-        return self._deps.timing.deadline(self.timeouts.values()) - self.age
+        return self._deps.timing.deadline(self.turn_timeouts.values()) - self.run_age_seconds
 
     def check_time(self, needed: float, what: str) -> None:
         """Raise RunOver unless `needed` seconds remain until the deadline. `what` names the work."""
-        if self.remaining < needed:
+        if self.seconds_until_deadline < needed:
             raise RunOver(
-                Ending.FAILED,
+                RunOutcome.FAILED,
                 "DeadlineExceeded",
-                f"{max(0.0, self.remaining):.0f} s are left until the deadline, {what} may need "
+                f"{max(0.0, self.seconds_until_deadline):.0f} s are left until the deadline, {what} may need "
                 f"{needed:.0f} s"
                 if needed
                 else f"the deadline is over, and {what} was not defragmented",
             )
 
     @property
-    def outdated(self) -> bool:
+    def health_check_is_outdated(self) -> bool:
         """Whether the last passed health check is too old to allow a call that changes a member."""
-        return self._deps.clock.monotonic() - self._passed_at > self._deps.timing.gate_keeps
+        return (
+            self._deps.clock.monotonic() - self._passed_at > self._deps.timing.health_check_max_age
+        )
 
-    async def reach(self, *, heed_pause: bool = True) -> ClusterClient:
+    async def connect_to_current_target(self, *, heed_pause: bool = True) -> ClusterClient:
         """Connect with the current endpoints and credentials. This begins a new health check.
 
         With `heed_pause`, raises ClusterNotReady if the run is paused. Reading the target costs several
         requests. So while connected, it is read again only after each member, or after a second.
         """
         # The last check no longer counts, even if this one fails.
-        self.refused = True
-        self.observed = None
+        self.health_check_not_passed = True
+        self.latest_observation = None
         self._passed_at = -math.inf
-        pending_count = len(self._record.state.waiting_members)
+        pending_count = len(self._record.state.pending_rows)
         now = self._deps.clock.monotonic()
         max_age = self._deps.timing.queue_interval
         if (
@@ -243,14 +247,14 @@ class ClusterView(ClusterConnection):
             raise ClusterNotReady(PAUSED, self.target.pause_message)
         return await self.connect(self.target, same_cluster=self._record.state.begun)
 
-    async def reach_somehow(self) -> ClusterClient:
+    async def reconnect_or_keep_connection(self) -> ClusterClient:
         """Reconnect if possible, and ignore a pause. Otherwise keep the old connection.
 
         This is for work that must go on in any case, such as watching a member that may be defragmenting.
         """
         self.is_redirected = False
         try:
-            return await self.reach(heed_pause=False)
+            return await self.connect_to_current_target(heed_pause=False)
         except EtcdmaintError as error:
             if not self.connected:
                 raise
@@ -269,32 +273,32 @@ class ClusterView(ClusterConnection):
             metrics_timeout=self._deps.timing.metrics_timeout if activity else None,
             names=self.target.member_names,
             accept_down=self._deps.request.accept_down,
-            also_down=self._deps.presence.left_out if self._deps.presence else None,
-            slow_metrics_timeouts=self.late_pages.timeouts if patient else None,
+            also_down=self._deps.presence.members_to_leave_out if self._deps.presence else None,
+            slow_metrics_timeouts=self.metrics_retries.timeouts if patient else None,
         )
         if presence := self._deps.presence:
-            presence.note(observation.statuses)
+            presence.record_statuses(observation.statuses)
             presence.note_backups(observation)
             # A member that has come back may have other data.
-            if presence.changed_at > self.counted_at:
-                self.counted_at = -math.inf
+            if presence.changed_at > self.data_compared_at:
+                self.data_compared_at = -math.inf
         self.down = frozenset(member.id for member in observation.down)
-        self.observed = observation
+        self.latest_observation = observation
         if any(observation.status(member.id) for member in observation.members):
             self.alarms = frozenset(alarm.kind for alarm in observation.alarms)
         return observation
 
-    def note_passed(self, observation: ClusterStatus) -> None:
+    def record_passed_check(self, observation: ClusterStatus) -> None:
         """Record a passed health check: its time, the timeouts for the present sizes, and the write load."""
         for member in observation.voters:
             if (status := observation.status(member.id)) is not None:
-                self.allow(member.id, status.db_size_in_use)
+                self.allot_turn_timeout(member.id, status.db_size_in_use)
         self._passed_at = self._deps.clock.monotonic()
-        self.refused = False
-        self.first = self.first or observation
-        self.load.note(observation)
+        self.health_check_not_passed = False
+        self.first_healthy_observation = self.first_healthy_observation or observation
+        self.write_load.add_observation(observation)
 
-    async def compare(self, observation: ClusterStatus, *, thorough: bool = True) -> None:
+    async def require_same_data(self, observation: ClusterStatus, *, thorough: bool = True) -> None:
         """Raise MembersDiffer if the data of the members that answer is shown to differ."""
         members = (*observation.members, *observation.down)
         comparison = await require_same_data(
@@ -305,16 +309,16 @@ class ClusterView(ClusterConnection):
             thorough=thorough,
         )
         if thorough:
-            self.counted_at = self._deps.clock.monotonic()
+            self.data_compared_at = self._deps.clock.monotonic()
             if self._deps.presence and not comparison.unchecked:
-                self._deps.presence.counted_at = self.counted_at
+                self._deps.presence.data_compared_at = self.data_compared_at
 
-    async def settled(self, *, at_once: bool) -> None:
+    async def require_caught_up(self, *, at_once: bool) -> None:
         """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row.
 
         With `at_once`, there is no sleep between the samples.
         """
-        await self.reach()
+        await self.connect_to_current_target()
         clock = self._deps.clock
         timing = self._deps.timing
         next_sample_at = 0.0

@@ -9,8 +9,8 @@ from collections import deque
 from dataclasses import replace
 from itertools import pairwise
 
-from etcdmaint.defrag.cluster.inputs import FileGrowth, MemberInputs
-from etcdmaint.defrag.duration.turn_limit import RESERVE
+from etcdmaint.defrag.cluster.inputs import FileGrowth, QuotaCheckInputs
+from etcdmaint.defrag.duration.turn_limit import DURATION_SAFETY_FACTOR
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.etcd.target import Target
@@ -28,43 +28,47 @@ class WriteLoad:
         self._deps = deps
         self._observations = deque[tuple[float, ClusterStatus]]()
 
-    def note(self, observation: ClusterStatus) -> None:
+    def add_observation(self, observation: ClusterStatus) -> None:
         """Add an observation, and drop those that are not needed to cover the last minute."""
         now = self._deps.clock.monotonic()
         self._observations.append((now, observation))
         while len(self._observations) > 2 and now - self._observations[1][0] > _LONGEST_SPAN:
             self._observations.popleft()
 
-    def inputs(self, target: Target, member_id: int, expected: float) -> MemberInputs:
+    def quota_check_inputs(
+        self, target: Target, member_id: int, expected_seconds: float
+    ) -> QuotaCheckInputs:
         """Return a member's inputs by the latest observation. The caller sets `due` and `compaction_wait`.
 
-        `expected` is the predicted seconds of its defragmentation.
+        `expected_seconds` is the predicted seconds of its defragmentation.
         """
         observation = self._observations[-1][1]
         request = self._deps.request
         # The expected time can be far off, so it counts as no less than the shortest timeout.
-        # `RESERVE` is a safety factor: 100 s count as 150 s, and 10 s as the default floor of 60 s.
-        seconds = max(self._deps.timing.timeout_floor, RESERVE * expected)
+        # `DURATION_SAFETY_FACTOR` is a safety factor: 100 s count as 150 s, and 10 s as the default floor of 60 s.
+        seconds = max(self._deps.timing.timeout_floor, DURATION_SAFETY_FACTOR * expected_seconds)
         # Add the mean duration of the member's compactions.
         if (metrics := observation.metrics.get(member_id)) and metrics.compactions:
             seconds += (metrics.compaction_seconds or 0.0) / metrics.compactions
-        return MemberInputs(
+        return QuotaCheckInputs(
             name=observation.name(member_id),
             sizes=member_sizes(target, observation, member_id),
             member_id=member_id,
-            expected=expected,
-            of_policy=request.of_policy,
-            waits_for_writes=self._deps.waits_for_writes(),
+            expected_defrag_seconds=expected_seconds,
+            created_by_policy=request.created_by_policy,
+            may_wait_for_fewer_writes=self._deps.may_wait_for_fewer_writes(),
             dry_run=request.dry_run,
-            full=observation.is_full,
-            burst=self._deps.holds_burst(),
-            write_rate=self._write_rate(),
-            uncompacted=seconds,
-            files=tuple(self.file(target, each.id) for each in observation.voters),
-            fields=target.setting_names,
+            nospace_armed=observation.is_full,
+            in_write_burst=self._deps.is_in_write_burst(),
+            written_bytes_per_second=self._write_rate(),
+            seconds_until_compacted=seconds,
+            voter_file_growth=tuple(
+                self.file_growth(target, each.id) for each in observation.voters
+            ),
+            setting_names=target.setting_names,
         )
 
-    def file(self, target: Target, member_id: int) -> FileGrowth:
+    def file_growth(self, target: Target, member_id: int) -> FileGrowth:
         """Return how a member's file grows although it has free pages, which are too fragmented for the writes.
 
         It must have grown so at least twice. Otherwise the result is a file that does not grow.
@@ -86,15 +90,16 @@ class WriteLoad:
         rate = min(sum(growths) / self._span, 2 * write_rate)
         return FileGrowth(sizes.quota - sizes.db_size, fragmented, rate)
 
-    def file_full_in(self, target: Target, member_id: int) -> float:
+    def seconds_until_file_full(self, target: Target, member_id: int) -> float:
         """Return the seconds until a member's file is full. Pages freed since it grew count as usable."""
-        file = self.file(target, member_id)
+        file = self.file_growth(target, member_id)
         freed = (
-            member_sizes(target, self._observations[-1][1], member_id).reclaimable - file.fragmented
+            member_sizes(target, self._observations[-1][1], member_id).reclaimable
+            - file.unusable_free_bytes
         )
-        return replace(file, spare=file.spare + freed).full_in
+        return replace(file, bytes_below_quota=file.bytes_below_quota + freed).seconds_until_quota
 
-    def until_compacted(self, member_id: int) -> float:
+    def bytes_until_next_compaction(self, member_id: int) -> float:
         """Return the bytes that will be written until the member's next compaction, or 0 if that is unknown.
 
         The interval between compactions is taken as their mean since the member started.

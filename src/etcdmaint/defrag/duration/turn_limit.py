@@ -5,7 +5,7 @@ a member whose turn is too long. Nothing is then reclaimed, and a copy of the da
 So a turn is not begun if it is predicted to exceed its *budget*, the time that it may take.
 
 Earlier restarts count too. A restart is *explained* if the member was seen working until a time limit was near.
-Otherwise it is *unexplained* (`doubtful` in the code), and may have had nothing to do with the turn.
+Otherwise it is *unexplained* (`restart_is_unexplained` in the code), and may have had nothing to do with the turn.
 
 The functions are pure. `defrag/member/turns.py` stores the history that they take, and
 `defrag/checks/duration.py` asks them.
@@ -27,29 +27,29 @@ from etcdmaint.etcd.target import RENEW_DEADLINE_SECONDS, ControllerDeadline
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.quantities import format_size, rough_duration
 
-ASSUMED_RATE = 50_000_000
+ASSUMED_BYTES_PER_SECOND = 50_000_000
 """Bytes in use a second, until a turn on this etcd has shown the real rate (2 to 300 MB/s were seen)."""
-RESERVE = 1.5
+DURATION_SAFETY_FACTOR = 1.5
 """The factor by which the budget must exceed the prediction: a turn of 40 s needs a budget of 60 s."""
-TELLING_SIZE = 100_000_000
+MIN_BYTES_TO_MEASURE_RATE = 100_000_000
 """The bytes in use from which a turn is long enough to measure the disk's rate."""
-TELLING_TURNS = 5
+TURNS_TO_MEASURE_RATE = 5
 """How many of the latest such turns count for the rate."""
-KEPT_FOR = timedelta(days=30)
+HISTORY_MAX_AGE = timedelta(days=30)
 """How long a turn of the history counts."""
-DOUBTED_FOR = timedelta(hours=12)
+UNEXPLAINED_RESTART_MAX_AGE = timedelta(hours=12)
 """For how long a single unexplained restart can make runs skip its member."""
-LONG_FOR_API_SERVER = 40.0
+NODE_NOT_READY_SECONDS = 40.0
 """Seconds without their API server after which nodes are about to be NotReady."""
-CONTROLLERS = "spec.controlPlane.renewDeadline of the EtcdConnection"
-"""The `Budget.source` if the leader election of the Kubernetes controllers sets the budget."""
+CONTROLLERS_BUDGET_SOURCE = "spec.controlPlane.renewDeadline of the EtcdConnection"
+"""The `TurnBudget.source` if the leader election of the Kubernetes controllers sets the budget."""
 RUNBOOK = "docs/runbooks/run-waits-or-failed.md"
 _RESTART_SECONDS = 60.0
 """Seconds in which a kubelet stops a container and starts it again."""
 
 
 @dataclass(frozen=True, slots=True)
-class Budget:
+class TurnBudget:
     """The seconds that a turn may take: `inf` for no limit, None if unknown. `source` names what sets them."""
 
     seconds: float | None = None
@@ -57,11 +57,11 @@ class Budget:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Turn:
+class PastTurn:
     """A finished turn: the member's bytes in use before it (`size`), and its `seconds`.
 
     If the member `restarted` in it, the whole turn would have taken longer. `budget` is then the
-    `Budget.seconds` that applied.
+    `TurnBudget.seconds` that applied.
     """
 
     member_id: int
@@ -70,34 +70,38 @@ class Turn:
     finished_at: datetime
     restarted: bool = False
     budget: float | None = None
-    presumed: bool = False
+    restart_is_presumed: bool = False
     """The restart was not seen, but could not be ruled out."""
-    doubtful: bool = False
+    restart_is_unexplained: bool = False
     """The restart is unexplained: no time limit was seen to be near. `seconds` then measures nothing."""
-    repeated: bool = False
+    restart_is_repeated: bool = False
     """The member restarted in its turn before this one too."""
-    read: float = 0.0
+    cache_warmup_seconds: float = 0.0
     """The seconds for which the member was seen to warm its page cache before the turn."""
 
     @property
-    def rate(self) -> float:
+    def bytes_per_second(self) -> float:
         """The bytes defragmented a second. If the member restarted, this is an upper bound."""
         return self.size / max(self.seconds, 0.001)
 
 
 @dataclass(frozen=True, slots=True)
-class Prediction:
-    """How many seconds a turn is expected to take; `assumed` while no turn has shown the rate."""
+class TurnPrediction:
+    """How many seconds a turn is expected to take; `is_rate_assumed` while no turn has shown the rate."""
 
     seconds: float
-    assumed: bool = False
+    is_rate_assumed: bool = False
 
     def __str__(self) -> str:
         text = f"a defragmentation of {rough_duration(self.seconds)} is expected"
-        return f"{text} (at an assumed {ASSUMED_RATE // 10**6} MB/s)" if self.assumed else text
+        return (
+            f"{text} (at an assumed {ASSUMED_BYTES_PER_SECOND // 10**6} MB/s)"
+            if self.is_rate_assumed
+            else text
+        )
 
 
-def time_blocked(seconds: float, *, before_compaction: bool) -> str:
+def describe_blocked_time(seconds: float, *, before_compaction: bool) -> str:
     """Return a turn's predicted duration in words.
 
     A prediction from before a compaction includes the old revisions, so it is worded as an upper bound.
@@ -107,45 +111,59 @@ def time_blocked(seconds: float, *, before_compaction: bool) -> str:
     return f"about {rough_duration(seconds)}"
 
 
-def still_valid(turns: Sequence[Turn], now: datetime) -> tuple[Turn, ...]:
+def recent_turns(turns: Sequence[PastTurn], now: datetime) -> tuple[PastTurn, ...]:
     """Return the turns of the last 30 days, in their order."""
     # `abs` also drops a turn far in the future, which a wrong clock has dated.
-    return tuple(turn for turn in turns if abs(now - turn.finished_at) < KEPT_FOR)
+    return tuple(turn for turn in turns if abs(now - turn.finished_at) < HISTORY_MAX_AGE)
 
 
-def unread(turns: Sequence[Turn]) -> list[Turn]:
+def as_if_cache_were_cold(turns: Sequence[PastTurn]) -> list[PastTurn]:
     """Return the turns as they would have been without a warm page cache: the warm-up counts as blocked."""
-    return [replace(turn, seconds=turn.seconds + turn.read, read=0.0) for turn in turns]
+    return [
+        replace(turn, seconds=turn.seconds + turn.cache_warmup_seconds, cache_warmup_seconds=0.0)
+        for turn in turns
+    ]
 
 
-def restart_of(member_id: int, kept: Sequence[Turn]) -> Turn | None:
-    """Return the last turn of the history `kept` in which the member restarted, or None."""
-    restarts = (turn for turn in reversed(kept) if turn.member_id == member_id and turn.restarted)
+def last_restart_of(member_id: int, history: Sequence[PastTurn]) -> PastTurn | None:
+    """Return the last turn of the history `history` in which the member restarted, or None."""
+    restarts = (
+        turn for turn in reversed(history) if turn.member_id == member_id and turn.restarted
+    )
     return next(restarts, None)
 
 
-def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]) -> Prediction:
+def predict(
+    member_id: int, size: int, run: Sequence[PastTurn], history: Sequence[PastTurn]
+) -> TurnPrediction:
     """Predict how long a member's turn with `size` bytes in use takes.
 
-    The rate comes from the turns of this `run`, else from the history `kept`, else it is assumed. If a time
+    The rate comes from the turns of this `run`, else from the history `history`, else it is assumed. If a time
     limit has restarted this member, its rate in that turn is an upper bound: after 1 GB did not finish in 50 s,
     2 GB are predicted to take at least 100 s.
     """
-    kept = [turn for turn in kept if not turn.doubtful]
-    large = [turn for turn in kept if turn.size >= TELLING_SIZE]
-    usual_rate = median([turn.rate for turn in large if not turn.restarted] or [ASSUMED_RATE])
-    # A turn that a restart cut short did not finish, so its `rate` is too high. It can show that etcd is slower
+    history = [turn for turn in history if not turn.restart_is_unexplained]
+    large = [turn for turn in history if turn.size >= MIN_BYTES_TO_MEASURE_RATE]
+    usual_rate = median(
+        [turn.bytes_per_second for turn in large if not turn.restarted]
+        or [ASSUMED_BYTES_PER_SECOND]
+    )
+    # A turn that a restart cut short did not finish, so its `bytes_per_second` is too high. It can show that etcd is slower
     # than usual, never that it is faster.
-    rates = [t.rate for t in large if not t.restarted or t.rate < usual_rate][-TELLING_TURNS:]
+    rates = [
+        t.bytes_per_second for t in large if not t.restarted or t.bytes_per_second < usual_rate
+    ][-TURNS_TO_MEASURE_RATE:]
     rate = 0.0
     if sum(turn.size for turn in run):
         rate = sum(turn.size for turn in run) / max(0.001, sum(turn.seconds for turn in run))
     elif rates:
         rate = median(rates)
-    seconds = size / (rate or ASSUMED_RATE)
-    restart = restart_of(member_id, kept)
-    min_seconds = size / max(1.0, restart.rate) if restart else 0.0
-    return Prediction(max(seconds, min_seconds), assumed=not rate and seconds >= min_seconds)
+    seconds = size / (rate or ASSUMED_BYTES_PER_SECOND)
+    restart = last_restart_of(member_id, history)
+    min_seconds = size / max(1.0, restart.bytes_per_second) if restart else 0.0
+    return TurnPrediction(
+        max(seconds, min_seconds), is_rate_assumed=not rate and seconds >= min_seconds
+    )
 
 
 def _exits_with_controllers(probes: Probes, controllers: ControllerDeadline | None) -> bool:
@@ -153,43 +171,51 @@ def _exits_with_controllers(probes: Probes, controllers: ControllerDeadline | No
     return (probes.api_server or controllers is not None) and not probes.liveness_probes
 
 
-def counts_when_full(turn: Turn, probes: Probes, controllers: ControllerDeadline | None) -> bool:
+def counts_when_full(
+    turn: PastTurn, probes: Probes, controllers: ControllerDeadline | None
+) -> bool:
     """Return whether a turn still counts under NOSPACE, when skipping its member keeps etcd read-only."""
     # As on k3s: only the controllers' deadline explains the restart, and they have lost their Leases already.
     by_controllers = _exits_with_controllers(probes, controllers)
-    return not (turn.doubtful or (turn.restarted and by_controllers))
+    return not (turn.restart_is_unexplained or (turn.restarted and by_controllers))
 
 
-def deadline_of(probes: Probes, stated: ControllerDeadline | None) -> float:
+def controllers_renew_deadline(probes: Probes, stated: ControllerDeadline | None) -> float:
     """Return the seconds without etcd after which the Kubernetes controllers exit. `stated` comes first."""
     return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE_SECONDS
 
 
-def budget_of(probes: Probes, max_turn: float | None, field: str) -> Budget:
+def budget_of(probes: Probes, max_turn: float | None, field: str) -> TurnBudget:
     """Return a turn's budget: `max_turn` seconds if the setting `field` gives them, else what probes allow."""
     if max_turn is not None:
-        return Budget(max_turn, field)
+        return TurnBudget(max_turn, field)
     if probes.liveness_probes is None:
-        return Budget()
+        return TurnBudget()
     shortest = probes.shortest
     if shortest is None:
-        return Budget(math.inf)
-    return Budget(shortest.tolerated_seconds, f"the liveness probe of {shortest.owner}")
+        return TurnBudget(math.inf)
+    return TurnBudget(shortest.tolerated_seconds, f"the liveness probe of {shortest.owner}")
 
 
-def within(budget: Budget, controllers: ControllerDeadline | None) -> Budget:
+def cap_at_controllers_deadline(
+    budget: TurnBudget, controllers: ControllerDeadline | None
+) -> TurnBudget:
     """Shorten a budget to the controllers' deadline, where that is enforced."""
     if (
         controllers
         and controllers.enforce
         and controllers.renew_deadline < (budget.seconds or math.inf)
     ):
-        return Budget(controllers.renew_deadline, CONTROLLERS)
+        return TurnBudget(controllers.renew_deadline, CONTROLLERS_BUDGET_SOURCE)
     return budget
 
 
-def refusal(
-    prediction: Prediction, budget: Budget, restart: Turn | None, field: str, size: int = 0
+def why_turn_is_refused(
+    prediction: TurnPrediction,
+    budget: TurnBudget,
+    restart: PastTurn | None,
+    field: str,
+    size: int = 0,
 ) -> tuple[str, str] | None:
     """Return the reason and message if the turn must not begin, else None.
 
@@ -198,9 +224,9 @@ def refusal(
     restart is unexplained, the time is unknown, and the `size` in use must instead have shrunk by a third.
     `field` is the name of the setting `maxTurn`, for the message.
     """
-    needed = RESERVE * prediction.seconds
+    needed = DURATION_SAFETY_FACTOR * prediction.seconds
     relax = "Relax the liveness probe for the time"
-    if budget.source == CONTROLLERS:
+    if budget.source == CONTROLLERS_BUDGET_SOURCE:
         relax = "Raise it together with the leader election deadline of every controller and the scheduler"
     remedy = (
         f"{relax}, give {field} another value, reduce what is in use, or "
@@ -210,15 +236,21 @@ def refusal(
     if (
         restart is not None
         and same_budget
-        and (RESERVE * size > restart.size if restart.doubtful else needed > restart.seconds)
+        and (
+            DURATION_SAFETY_FACTOR * size > restart.size
+            if restart.restart_is_unexplained
+            else needed > restart.seconds
+        )
     ):
-        what = "may have restarted" if restart.presumed else "restarted"
+        what = "may have restarted" if restart.restart_is_presumed else "restarted"
         when = (
             "in each of its last two defragmentations"
-            if restart.repeated
+            if restart.restart_is_repeated
             else "in its last defragmentation"
         )
-        after = "" if restart.doubtful else f" after {rough_duration(restart.seconds)}"
+        after = (
+            "" if restart.restart_is_unexplained else f" after {rough_duration(restart.seconds)}"
+        )
         return "MemberRestarted", (
             f"it {what} {when},{after} on {restart.finished_at:%Y-%m-%d}, and no change of its time limit "
             f"is known: {prediction}. {remedy}"
@@ -258,39 +290,48 @@ def restart_limit(
     `max_turn` stands in for the limit only if the liveness probes are unknown.
     """
     if _exits_with_controllers(probes, controllers):
-        return deadline_of(probes, controllers)
+        return controllers_renew_deadline(probes, controllers)
     return budget_of(probes, max_turn if probes.liveness_probes is None else None, "").seconds
 
 
 def is_explained(seconds: float, limit: float | None) -> bool:
     """Return whether `seconds` are near enough to `limit` to explain a restart: over 40 s of 60 s."""
-    return limit is not None and RESERVE * seconds > limit
+    return limit is not None and DURATION_SAFETY_FACTOR * seconds > limit
 
 
-def doubt_ends(turn: Turn) -> datetime | None:
+def unexplained_restart_expiry(turn: PastTurn) -> datetime | None:
     """Return when a single unexplained restart stops counting, or None for any other turn.
 
     It stays in the history, so that a second restart is known as a repeated one.
     """
-    return turn.finished_at + DOUBTED_FOR if turn.doubtful and not turn.repeated else None
+    return (
+        turn.finished_at + UNEXPLAINED_RESTART_MAX_AGE
+        if turn.restart_is_unexplained and not turn.restart_is_repeated
+        else None
+    )
 
 
-def is_forgiven(turn: Turn, now: datetime) -> bool:
+def is_expired_restart(turn: PastTurn, now: datetime) -> bool:
     """Return whether the turn is a single unexplained restart that has expired, and no longer counts."""
-    # As in `still_valid`, a time in the future comes from a wrong clock.
-    return doubt_ends(turn) is not None and abs(now - turn.finished_at) >= DOUBTED_FOR
+    # As in `recent_turns`, a time in the future comes from a wrong clock.
+    return (
+        unexplained_restart_expiry(turn) is not None
+        and abs(now - turn.finished_at) >= UNEXPLAINED_RESTART_MAX_AGE
+    )
 
 
-def holds_back(turn: Turn, limit: float | None) -> bool:
+def counts_when_writable(turn: PastTurn, limit: float | None) -> bool:
     """Return whether a turn of the history counts while etcd accepts writes.
 
     All do, except a single unexplained restart whose time rules the `limit` out as its cause. Its `seconds` may
     run up to the member's next start, and a probe that times out takes about twice the limit to fail. So with a
     limit of 71 s, it counts from 71 s to 2 * 71 + 60 = 202 s.
     """
-    if not turn.doubtful or turn.repeated:
+    if not turn.restart_is_unexplained or turn.restart_is_repeated:
         return True
     if limit is None:
         # Without a known limit, compare with the defaults of a Kubernetes liveness probe.
-        return turn.presumed or is_explained(turn.seconds, Probe(owner="").tolerated_seconds)
+        return turn.restart_is_presumed or is_explained(
+            turn.seconds, Probe(owner="").tolerated_seconds
+        )
     return limit <= turn.seconds <= 2 * limit + _RESTART_SECONDS

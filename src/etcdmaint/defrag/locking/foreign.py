@@ -11,7 +11,7 @@ def shrank_unasked(state: RunState, status: MemberStatus | None) -> bool:
     """Whether the file of a member that this run has not asked yet is smaller than it was."""
     return status is not None and any(
         status.db_size < (row.db_size_before or 0)
-        for row in state.waiting_members
+        for row in state.pending_rows
         if row.member_id == status.header.member_id
     )
 

@@ -95,7 +95,7 @@ class HeldLock:
     lease: int
 
 
-def age(since: str, now: datetime) -> str:
+def format_lock_age(since: str, now: datetime) -> str:
     """Return the lock's age as the end of a sentence, such as `, for 0:12:31`, or "" if `since` is invalid."""
     try:
         began = datetime.fromisoformat(since)
@@ -138,7 +138,7 @@ async def delete_if(
         ).deleted == count
 
 
-def blocked_by(held: HeldLock | None, holder: str, uid: str) -> LockValue | None:
+def blocking_lock_value(held: HeldLock | None, holder: str, uid: str) -> LockValue | None:
     """Return the lock's value if it blocks the run `uid` of `holder`, else None.
 
     A lock does not block if it is this run's, or its holder is proven dead. Another run of the same
@@ -169,7 +169,9 @@ class ClusterLockObserver:
                 held = await read_lock(self.cluster.client(member.id), timeout=self.timeout)
             except EtcdError:
                 continue
-            return shown(held.value.holder) if held and not is_dead(held.value.holder) else ""
+            return (
+                format_holder(held.value.holder) if held and not is_dead(held.value.holder) else ""
+            )
         return ""
 
 
@@ -208,7 +210,7 @@ def is_dead(holder: str) -> bool:
     return started != int(match[5])
 
 
-def shown(holder: str) -> str:
+def format_holder(holder: str) -> str:
     """Return a holder's name for people. A process is shortened to `user@host (process 123)`."""
     match = _HOLDER.fullmatch(holder)
     return f"{match[1]} (process {match[4]})" if match else holder

@@ -19,7 +19,7 @@ class Retry:
 
     clock: Clock
     timing: Timing
-    answered_in: float = 0.0
+    slowest_answer_seconds: float = 0.0
     """The longest time that a successful attempt has taken, in seconds."""
 
     async def __call__(self, call: Callable[[], Awaitable[_T]]) -> _T:
@@ -38,7 +38,9 @@ class Retry:
     async def _timed(self, call: Callable[[], Awaitable[_T]]) -> _T:
         began = self.clock.monotonic()
         answer = await call()
-        self.answered_in = max(self.answered_in, self.clock.monotonic() - began)
+        self.slowest_answer_seconds = max(
+            self.slowest_answer_seconds, self.clock.monotonic() - began
+        )
         return answer
 
 

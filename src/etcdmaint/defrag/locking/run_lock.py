@@ -25,15 +25,15 @@ from etcdmaint.defrag.locking.foreign import DefragCounts
 from etcdmaint.defrag.locking.lock import (
     HeldLock,
     LockValue,
-    age,
-    blocked_by,
+    blocking_lock_value,
     delete_if,
+    format_holder,
+    format_lock_age,
     read_lock,
-    shown,
 )
 from etcdmaint.defrag.locking.retry import Retry
 from etcdmaint.defrag.locking.tickets import TicketLock, Tickets
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import (
@@ -54,12 +54,12 @@ from etcdmaint.health.observation import ClusterStatus
 class RunLock:
     """The lock of one run. A caller that passes its own `tickets` also releases them.
 
-    A run calls `take`, then `mark` before each Defragment, and `release` at its end. `keep` renews the key's
-    lease meanwhile. The run has the key (`locked`), a ticket (`tickets.held`), or neither, and `held` covers
+    A run calls `take`, then `mark_member` before each Defragment, and `release` at its end. `keep_alive` renews the key's
+    lease meanwhile. The run has the key (`has_lock_key`), a ticket (`tickets.held`), or neither, and `has_key_or_ticket` covers
     the first two. `self.tickets` takes and renews a ticket, while a local `tickets` is their state as read from
     etcd.
 
-    The other parts of a run reach `deps` (the request, the clock), `record` (the saved progress) and `view`
+    The other parts of a run reach `deps` (the request, the clock), `record_writer` (the saved progress) and `cluster_view`
     (the connection) through this object. `deps.leadership` is about the operator's Lease, not about etcd's
     leader: its `assert_held` raises once this process may no longer act.
     """
@@ -74,8 +74,8 @@ class RunLock:
         tickets: TicketLock | None = None,
     ) -> None:
         self.deps = deps
-        self.record = record
-        self.view = view
+        self.record_writer = record
+        self.cluster_view = view
         self.tickets = tickets or TicketLock(
             deps.clock, deps.timing, unattended=deps.request.unattended
         )
@@ -88,9 +88,9 @@ class RunLock:
             uid=deps.request.uid,
         )
         self._timeout = deps.timing.rpc_timeout
-        self.locked = False
+        self.has_lock_key = False
         """Whether the run has the lock key. Under NOSPACE it may have a ticket instead, or nothing."""
-        self.behind_sibling = False
+        self.blocked_by_own_holder = False
         """Whether the lock was last found with another run of the same holder."""
         self._may_have_written = False
         """Whether this run may have written the lock key, even if that request got no answer."""
@@ -98,46 +98,46 @@ class RunLock:
         self._ttl = 0
         self.leases: set[int] = set()
         """The IDs of the leases that were granted for the lock."""
-        self.evidence: LockValue | None = None
+        self.last_mark: LockValue | None = None
         """The last mark of this run, by this process or an earlier one."""
         self._counts = DefragCounts()
         """Tracks how often each member was defragmented, for `check_foreign`."""
 
     @property
-    def held(self) -> bool:
+    def has_key_or_ticket(self) -> bool:
         """Whether the run has the lock or a ticket."""
-        return self.locked or self.tickets.held
+        return self.has_lock_key or self.tickets.held
 
     @property
-    def is_noticed(self) -> bool:
+    def has_shrunk_a_file(self) -> bool:
         """Whether this run has defragmented a member, so that another one ends at its `check_foreign`."""
-        return self._counts.is_noticed(self.record.state)
+        return self._counts.is_noticed(self.record_writer.state)
 
     def check_foreign(self, observation: ClusterStatus) -> None:
         """Raise RunOver if the run lacks the lock key, and another client has defragmented a member."""
-        foreign = self._counts.foreign(self.record.state, observation)
-        if foreign and not self.locked:
+        foreign = self._counts.foreign(self.record_writer.state, observation)
+        if foreign and not self.has_lock_key:
             raise RunOver(
-                Ending.HELD,
+                RunOutcome.HELD,
                 ForeignDefragmentation.reason,
                 f"member {observation.name(foreign[0])} was defragmented by another client meanwhile",
             )
 
-    def expect(self, member_id: int) -> None:
+    def expect_own_defrag(self, member_id: int) -> None:
         """Record that this run is about to defragment the member, so that `check_foreign` accepts it."""
         self._counts.expect(member_id)
 
     def client(self, prefer: int = 0) -> MemberClient:
         """Return a voter's client: `prefer` if possible, and not the member in flight if there is another."""
-        busy = self.record.state.in_flight
+        busy = self.record_writer.state.in_flight
         avoid = (busy.member_id,) if busy else ()
-        return self.view.client(prefer=prefer, avoid=avoid)
+        return self.cluster_view.client(prefer=prefer, avoid=avoid)
 
     async def take(self, is_running: Callable[[str], bool] = lambda run: False) -> None:
         """Take the lock, or take it over from an earlier process of ours, by compare-and-swap.
 
         Raises LockHeld if another client has it. On a full etcd, this takes a ticket instead, or may return
-        with neither: check `held`. `is_running` says whether another run of that name is under way in this
+        with neither: check `has_key_or_ticket`. `is_running` says whether another run of that name is under way in this
         process. Its lock is then not taken over.
         """
         self.deps.leadership.assert_held()
@@ -149,14 +149,16 @@ class RunLock:
         # --break-lock applies once: to the lock that the user has seen, and not to that of a later holder.
         break_lock = self._break_lock
         self._break_lock = False
-        blocker = blocked_by(current, self._own_value.holder, self._own_value.uid)
+        blocker = blocking_lock_value(current, self._own_value.holder, self._own_value.uid)
         if (
             current is not None
             and current.value.holder == self._own_value.holder
             and is_running(current.value.run)
         ):
             blocker = current.value
-        self.behind_sibling = blocker is not None and blocker.holder == self._own_value.holder
+        self.blocked_by_own_holder = (
+            blocker is not None and blocker.holder == self._own_value.holder
+        )
         if current is not None and blocker is not None:
             if not break_lock:
                 raise self._held_by(blocker)
@@ -165,20 +167,20 @@ class RunLock:
                 raise _just_taken(LockHeld)
             current = None
         # Raises LockHeld while another client holds a ticket, which is a lock too.
-        tickets = await self.tickets.free(client, break_lock=break_lock)
+        tickets = await self.tickets.require_free(client, break_lock=break_lock)
         revision = current.mod_revision if current else 0
         # A new lock names the member in flight, without metrics. Otherwise a successor would conclude that it
         # was never asked. The mark of an earlier process of this run is kept, until the outcome is known.
-        in_flight = self.record.state.in_flight
+        in_flight = self.record_writer.state.in_flight
         value = replace(self._own_value, member=in_flight.member_id if in_flight else None)
         is_resumed = current is not None and current.value.uid == self._own_value.uid
         if current is not None and is_resumed:
-            self.evidence = current.value
+            self.last_mark = current.value
             value = replace(current.value, holder=value.holder, epoch=value.epoch, run=value.run)
-        longest_timeout = max(self.view.timeouts.values(), default=0.0)
+        longest_timeout = max(self.cluster_view.turn_timeouts.values(), default=0.0)
 
         async def put() -> bool:
-            if await self._put(client, value, lease, revision, tickets.unchanged):
+            if await self._put(client, value, lease, revision, tickets.unchanged_condition):
                 return True
             # An earlier attempt may have been carried out. No other client knows this lease.
             stored = await read_lock(client, timeout=self._timeout)
@@ -201,7 +203,7 @@ class RunLock:
             await self._revoke(client, lease)
             raise _just_taken(LockHeld)
         # The key's earlier lease, if any, is left to expire. The key is no longer attached to it.
-        self.locked = True
+        self.has_lock_key = True
         self._ttl = ttl
 
     async def require_free(self, client: MemberClient, *, full: bool) -> None:
@@ -209,17 +211,19 @@ class RunLock:
         current = await read_lock(client, timeout=self._timeout)
         tickets = await self.tickets.read(client)
         if not self._break_lock:
-            if blocker := blocked_by(current, self._own_value.holder, self._own_value.uid):
+            if blocker := blocking_lock_value(current, self._own_value.holder, self._own_value.uid):
                 raise self._held_by(blocker)
             if holder := self.tickets.holder(tickets):
                 raise LockHeld(f"the cluster is held by {holder}")
-        if full and not self.tickets.suffice(tickets):
+        if full and not self.tickets.has_enough_tickets(tickets):
             self._refuse_last_tickets(tickets)
 
     def _held_by(self, other: LockValue) -> LockHeld:
         run = f" for {other.run}" if other.run else ""
         now = self.deps.clock.now()
-        return LockHeld(f"the cluster is held by {shown(other.holder)}{run}{age(other.since, now)}")
+        return LockHeld(
+            f"the cluster is held by {format_holder(other.holder)}{run}{format_lock_age(other.since, now)}"
+        )
 
     def _refuse_last_tickets(self, tickets: Tickets) -> None:
         """With too few tickets: raise LockHeld, unless this run may go on without a lock."""
@@ -232,11 +236,11 @@ class RunLock:
         self, client: MemberClient, tickets: Tickets, lock_revision: int
     ) -> None:
         """Take a ticket if enough are left. `lock_revision` is that of an existing lock key, or 0."""
-        if not self.tickets.suffice(tickets):
+        if not self.tickets.has_enough_tickets(tickets):
             self._refuse_last_tickets(tickets)
             return
         # A run whose record lies in this etcd fails here, and leaves the tickets to the rescue.
-        await self.record.save(message=f"etcd is full: taking ticket {tickets.lowest}")
+        await self.record_writer.save(message=f"etcd is full: taking ticket {tickets.lowest}")
         if lock_revision:
             # An earlier holder left this key. It cannot be rewritten, and a ticket requires its absence.
             await self._delete(client, lock_revision)
@@ -244,27 +248,27 @@ class RunLock:
 
     async def blocks_rescue(self) -> bool:
         """Return whether this run holds the lock of a full etcd, so that a rescue cannot begin."""
-        if self.held:
+        if self.has_key_or_ticket:
             with contextlib.suppress(EtcdError):
                 alarms = await self.client().alarms(timeout=self._timeout)
                 return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
         return False
 
-    async def mark(
+    async def mark_member(
         self, member_id: int, metrics: MemberMetrics | None, client: MemberClient, timeout: float
     ) -> None:
         """Write the member and its metrics into the lock, and confirm that the lock is still ours.
 
         `timeout` is that of the member's Defragment, which the lock's lease must outlast. Raises LockLost.
         """
-        value = self.evidence = replace(
+        value = self.last_mark = replace(
             self._own_value,
             member=member_id,
             defrag_count=metrics.defrag_count if metrics else None,
             process_start=metrics.process_start_unix_time if metrics else None,
         )
         self.deps.leadership.assert_held()
-        if self.locked:
+        if self.has_lock_key:
             # Where NOSPACE has come up meanwhile the lock stays ours, but cannot be written.
             with contextlib.suppress(SpaceExceeded):
                 await self._write(client, value, timeout)
@@ -287,7 +291,7 @@ class RunLock:
 
     async def put(self, key: bytes, value: bytes, lease: int = 0) -> None:
         """Write another key, only as long as the lock is ours. Raises LockLost when it is not."""
-        if not self.locked:
+        if not self.has_lock_key:
             raise LockLost("this run has no lock")
         client = self.client()
         change = PutOp(key, value, lease=lease)
@@ -301,7 +305,7 @@ class RunLock:
 
     async def _assert_ours(self, client: MemberClient) -> None:
         self.deps.leadership.assert_held()
-        if self.locked:
+        if self.has_lock_key:
             await self._read_own(client)
         else:
             await self.tickets.renew(client)
@@ -321,27 +325,27 @@ class RunLock:
         grow with that.
         """
         # Taking needs four calls. More time than that went to a lost one, and says nothing of the disk.
-        took = min(took, 4 * self._retry.answered_in)
+        took = min(took, 4 * self._retry.slowest_answer_seconds)
         pause = max(self.deps.timing.commit_interval / 3, 2 * took)
         await self.deps.clock.sleep(pause)
         for _ in range(2):
-            if self.locked:
+            if self.has_lock_key:
                 await self._retry(lambda: self._write(self.client(), self._own_value))
                 await self.deps.clock.sleep(pause)
 
     async def release(self) -> str:
         """Release the lock unless a member is in flight. Return a note if it is left to expire, else ""."""
-        if (row := self.record.state.in_flight) is not None:
-            if not self.held:
+        if (row := self.record_writer.state.in_flight) is not None:
+            if not self.has_key_or_ticket:
                 return ""
             self.tickets.abandon()
             return f"the cluster's lock stays until it expires, since {row.name} may still be defragmenting"
         # Other clients may defragment from now on.
-        self.locked = False
+        self.has_lock_key = False
         self._counts = DefragCounts()
         try:
-            if self.view.connected:
-                await self._retry(lambda: self._release_once(self.view.client()))
+            if self.cluster_view.connected:
+                await self._retry(lambda: self._release_once(self.cluster_view.client()))
         except EtcdError:
             return "the cluster's lock could not be given back; it expires by itself"
         return ""
@@ -356,13 +360,13 @@ class RunLock:
                     await client.lease_revoke(held.lease, timeout=self._timeout)
             self._may_have_written = False
 
-    async def keep(self) -> None:
-        """Renew the lock's lease until cancelled. `Sweep` runs this in the background."""
+    async def keep_alive(self) -> None:
+        """Renew the lock's lease until cancelled. `Runner` runs this in the background."""
         while True:
-            pause = self.deps.timing.gate_interval
+            pause = self.deps.timing.longest_retry_interval
             # What fails is soon tried again, with another member; a lock that is lost shows at its next check.
             with contextlib.suppress(EtcdError):
-                if self.locked:
+                if self.has_lock_key:
                     client = self.client()
                     held = await read_lock(client, timeout=self._timeout)
                     if held is not None and self._owns(held.value):
@@ -387,7 +391,7 @@ class RunLock:
             return held
         if (held.value.holder, held.value.uid) == (self._own_value.holder, self._own_value.uid):
             raise LeadershipLost("another process carries this run on")
-        raise LockLost(f"the cluster's lock is held by {shown(held.value.holder)} now")
+        raise LockLost(f"the cluster's lock is held by {format_holder(held.value.holder)} now")
 
     async def _grant_lease(self, client: MemberClient, longest_turn: float) -> tuple[int, int]:
         """Grant a lease that outlasts a defragmentation of `longest_turn` seconds. Return its ID and TTL."""

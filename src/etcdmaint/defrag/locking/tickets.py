@@ -10,7 +10,7 @@ Tickets name no owner. A client therefore acts at number n only if etcd has answ
 n - 2 and to n. So no other client ever acts at n + 2, and after a renewal without an answer the holder of n may
 move on from there, even if it was another client that broke the lock and took n + 2.
 
-The number of tickets also stores one fact: fewer than `HOLD_MARK` mean that quota protection is *on hold*, and
+The number of tickets also stores one fact: fewer than `HOLD_BELOW_TICKETS` mean that quota protection is *on hold*, and
 leaves the full etcd to a person. A *run* defragments the members, and a *rescue* also compacts first, to end
 NOSPACE.
 """
@@ -36,11 +36,11 @@ from etcdmaint.quantities import format_duration
 
 TICKETS_KEY: Final = b"etcdmaint.io/ticket/"
 """The prefix of the tickets. The key itself holds the takeover time."""
-SUPPLY: Final = 256
+FULL_TICKET_COUNT: Final = 256
 """How many tickets `refill` provides."""
-RESERVE: Final = 32
-"""Tickets that automation leaves for a person, above the `HOLD_MARK`."""
-HOLD_MARK: Final = 32
+TICKETS_RESERVED_FOR_PERSON: Final = 32
+"""Tickets that automation leaves for a person, above the `HOLD_BELOW_TICKETS`."""
+HOLD_BELOW_TICKETS: Final = 32
 """Fewer tickets record a hold of quota protection. No run takes the count below it."""
 
 _RANGE_END = TICKETS_KEY + b":"
@@ -55,11 +55,11 @@ _NO_LOCK = Compare.mod_revision(LOCK_KEY, 0)
 
 @dataclass(frozen=True, slots=True)
 class Tickets:
-    """The tickets as read from etcd: the `lowest` number, their `count`, and the `takeover` time in seconds."""
+    """The tickets as read from etcd: the `lowest` number, their `count`, and the `takeover_seconds` time in seconds."""
 
     lowest: int = 0
     count: int = 0
-    takeover: float = _UNKNOWN_TAKEOVER
+    takeover_seconds: float = _UNKNOWN_TAKEOVER
     lowest_revision: int = 0
     supply_revision: int = 0
     """When tickets were last added; 0 for never."""
@@ -70,17 +70,17 @@ class Tickets:
         return self.lowest % 2 == 1
 
     @property
-    def left_to_a_person(self) -> bool:
+    def hold_is_recorded(self) -> bool:
         """Under NOSPACE: whether quota protection is on hold."""
-        return 0 < self.count < HOLD_MARK
+        return 0 < self.count < HOLD_BELOW_TICKETS
 
     @property
-    def are_spent(self) -> bool:
+    def some_are_spent(self) -> bool:
         """Whether some tickets were used since the last refill, and at least one is left."""
-        return 0 < self.count < SUPPLY
+        return 0 < self.count < FULL_TICKET_COUNT
 
     @property
-    def unchanged(self) -> Compare:
+    def unchanged_condition(self) -> Compare:
         """The condition that no move was made since. Tickets are only ever added above the highest."""
         if not self.count:
             return Compare.mod_revision(TICKETS_KEY, self.supply_revision)
@@ -108,7 +108,7 @@ async def read_tickets(client: MemberClient, *, timeout: float, revision: int = 
             takeover = float(max(1, int(json.loads(settings.value)["takeoverSeconds"])))
     number = keys[0].key.removeprefix(TICKETS_KEY) if keys else b""
     if not (len(number) == 20 and number.isdigit()):
-        return Tickets(takeover=takeover, supply_revision=supply_revision)
+        return Tickets(takeover_seconds=takeover, supply_revision=supply_revision)
     return Tickets(int(number), count, takeover, keys[0].mod_revision, supply_revision)
 
 
@@ -123,60 +123,67 @@ async def refill(client: MemberClient, takeover: float, *, timeout: float) -> Ti
     A stored time is kept if it is between `takeover` and twice that, and is never shortened while the lock is
     held. Nothing is written if both are in order. Raises EtcdError, and SpaceExceeded under NOSPACE.
     """
-    for _ in range(2 * SUPPLY // _PUTS_PER_TXN):
+    for _ in range(2 * FULL_TICKET_COUNT // _PUTS_PER_TXN):
         tickets = await read_tickets(client, timeout=timeout)
         # Clients may differ a little, and must not undo each other's writes.
         keeps_stored_time = tickets.supply_revision and (
-            tickets.held or tickets.takeover <= 2 * takeover
+            tickets.held or tickets.takeover_seconds <= 2 * takeover
         )
-        if tickets.count >= SUPPLY and keeps_stored_time and tickets.takeover >= takeover:
+        if (
+            tickets.count >= FULL_TICKET_COUNT
+            and keeps_stored_time
+            and tickets.takeover_seconds >= takeover
+        ):
             break
         first = tickets.lowest + tickets.count
         if not tickets.count:
             # A move takes a revision and at most two tickets, so no earlier holder has had this number.
             first = 2 * (await client.range(TICKETS_KEY, timeout=timeout)).header.revision
-        seconds = math.ceil(max(takeover, tickets.takeover if keeps_stored_time else 0))
+        seconds = math.ceil(max(takeover, tickets.takeover_seconds if keeps_stored_time else 0))
         settings = json.dumps({"v": 1, "takeoverSeconds": seconds}).encode()
-        added = range(first, first + min(_PUTS_PER_TXN, SUPPLY - tickets.count))
+        added = range(first, first + min(_PUTS_PER_TXN, FULL_TICKET_COUNT - tickets.count))
         await client.txn(
-            [tickets.unchanged, Compare.mod_revision(TICKETS_KEY, tickets.supply_revision)],
+            [
+                tickets.unchanged_condition,
+                Compare.mod_revision(TICKETS_KEY, tickets.supply_revision),
+            ],
             [PutOp(TICKETS_KEY, settings), *(PutOp(_key(number), b"") for number in added)],
             timeout=timeout,
         )
     return tickets
 
 
-async def restock(client: MemberClient, *, timeout: float) -> None:
+async def replace_spent_tickets(client: MemberClient, *, timeout: float) -> None:
     """Replace the spent tickets, which ends a hold. An etcd without any tickets gets none.
 
     Raises EtcdError, and SpaceExceeded under NOSPACE.
     """
-    if (tickets := await read_tickets(client, timeout=timeout)).are_spent:
-        await refill(client, tickets.takeover, timeout=timeout)
+    if (tickets := await read_tickets(client, timeout=timeout)).some_are_spent:
+        await refill(client, tickets.takeover_seconds, timeout=timeout)
 
 
-async def leave_to_a_person(client: MemberClient, found: Tickets, *, timeout: float) -> bool:
+async def record_hold(client: MemberClient, tickets: Tickets, *, timeout: float) -> bool:
     """Under NOSPACE: record a hold, by deleting all but 30 or 31 tickets. Return whether it is recorded.
 
-    It fails if another client has made a move since the tickets were `found`. If the lock was held then, it is
+    It fails if another client has made a move since the tickets were `tickets`. If the lock was held then, it is
     taken from its holder. Raises EtcdError.
     """
-    if found.count >= HOLD_MARK:
-        spent = found.count - HOLD_MARK + 1
+    if tickets.count >= HOLD_BELOW_TICKETS:
+        spent = tickets.count - HOLD_BELOW_TICKETS + 1
         # End on an even number, so that the lock is free.
-        spent += (found.lowest + spent) % 2
-        lowest = DeleteOp(_key(found.lowest), _key(found.lowest + spent))
-        await delete_if(client, [found.unchanged], lowest, timeout=timeout, count=spent)
-    return (await read_tickets(client, timeout=timeout)).count < HOLD_MARK
+        spent += (tickets.lowest + spent) % 2
+        lowest = DeleteOp(_key(tickets.lowest), _key(tickets.lowest + spent))
+        await delete_if(client, [tickets.unchanged_condition], lowest, timeout=timeout, count=spent)
+    return (await read_tickets(client, timeout=timeout)).count < HOLD_BELOW_TICKETS
 
 
 class TicketLock:
     """Takes, renews and releases the ticket lock for one client. Its methods raise EtcdError.
 
-    An `unattended` client leaves the `RESERVE` for a person. An `automatic` one does too, and changes a full
-    etcd only while it holds a ticket. The parameter `found` is always the tickets as just read.
+    An `unattended` client leaves the `TICKETS_RESERVED_FOR_PERSON` for a person. An `automatic` one does too, and changes a full
+    etcd only while it holds a ticket. The parameter `tickets` is always the tickets as just read.
 
-    A client calls `free`, `take`, `renew` before each change, and then `release` or `abandon`. `_held` says
+    A client calls `require_free`, `take`, `renew` before each change, and then `release` or `abandon`. `_held` says
     whether it may act. `_number` outlasts that if a release got no answer, so that a later call can finish it.
     """
 
@@ -185,9 +192,9 @@ class TicketLock:
     ) -> None:
         self.automatic = automatic
         self.unattended = unattended or automatic
-        self.taken = 0
+        self.times_taken = 0
         """How often this client has taken the lock."""
-        self.abandoned: int | None = None
+        self.abandoned_number: int | None = None
         """The number at which this client has last left the lock to expire."""
         self.last_read = Tickets()
         self._clock = clock
@@ -208,36 +215,39 @@ class TicketLock:
         """Whether this client held the lock at its last move."""
         return self._held
 
-    def suffice(self, found: Tickets) -> bool:
+    def has_enough_tickets(self, tickets: Tickets) -> bool:
         """Return whether this client may spend five tickets: to take over, take, renew (two) and release."""
-        return self._usable(found) >= 5
+        return self._usable(tickets) >= 5
 
-    def _usable(self, found: Tickets) -> int:
+    def _usable(self, tickets: Tickets) -> int:
         """Return how many tickets this client may spend. Its moves must neither record a hold nor erase one."""
         if self.unattended:
-            return found.count - HOLD_MARK - RESERVE
+            return tickets.count - HOLD_BELOW_TICKETS - TICKETS_RESERVED_FOR_PERSON
         # During a hold, the last ticket must stay, because an etcd without any records no hold.
-        return found.count - (1 if found.left_to_a_person else HOLD_MARK)
+        return tickets.count - (1 if tickets.hold_is_recorded else HOLD_BELOW_TICKETS)
 
     async def read(self, client: MemberClient) -> Tickets:
         """Read the tickets, and note since when they have not changed."""
         tickets = self.last_read = await read_tickets(client, timeout=self._timeout)
-        if tickets.unchanged != self._last_state:
-            self._last_state = tickets.unchanged
+        if tickets.unchanged_condition != self._last_state:
+            self._last_state = tickets.unchanged_condition
             self._unchanged_since = self._clock.monotonic()
         return tickets
 
-    def holder(self, found: Tickets) -> str:
+    def holder(self, tickets: Tickets) -> str:
         """Describe another client that holds the lock; "" if there is none, or its time has run out."""
-        if not found.held or self._clock.monotonic() - self._unchanged_since >= found.takeover:
+        if (
+            not tickets.held
+            or self._clock.monotonic() - self._unchanged_since >= tickets.takeover_seconds
+        ):
             return ""
         who = "a rescue or defragmentation that began under NOSPACE"
-        if found.lowest == self._unanswered:
+        if tickets.lowest == self._unanswered:
             who += ", or by this client, which got no answer when it asked for that ticket"
-        takeover = format_duration(found.takeover)
+        takeover = format_duration(tickets.takeover_seconds)
         return f"{who} (a waiting client takes over after {takeover} without progress)"
 
-    async def free(self, client: MemberClient, *, break_lock: bool = False) -> Tickets:
+    async def require_free(self, client: MemberClient, *, break_lock: bool = False) -> Tickets:
         """Return the tickets once the lock is free, or raise LockHeld.
 
         This releases another client's lock if its takeover time has passed, or with `break_lock`.
@@ -250,13 +260,13 @@ class TicketLock:
             raise LockHeld(f"the cluster is held by {self.holder(tickets)}")
         return tickets
 
-    async def take(self, client: MemberClient, found: Tickets) -> None:
+    async def take(self, client: MemberClient, tickets: Tickets) -> None:
         """Take the lock, if the tickets are unchanged and the ordinary lock key is absent. Raises LockHeld."""
         self.abandon()
-        if not await self._retry(lambda: self._advance(client, found, 1)):
+        if not await self._retry(lambda: self._advance(client, tickets, 1)):
             raise LockHeld(await self._why_not_ours(client, "has just taken"))
         self._held = True
-        self.taken += 1
+        self.times_taken += 1
 
     async def renew(self, client: MemberClient) -> None:
         """Renew the lock, which restarts the takeover time. Call it before each change. Raises LockLost.
@@ -276,33 +286,33 @@ class TicketLock:
             tickets = await self.read(client)
             if (
                 self._is_after_lost_renewal(tickets)
-                and self.suffice(tickets)
+                and self.has_enough_tickets(tickets)
                 and await self._advance(client, tickets, 2)
                 and await self._renew_from(client, await self.read(client))
             ):
                 return
         raise LockLost(await self._why_not_ours(client, "has taken"))
 
-    async def _renew_from(self, client: MemberClient, found: Tickets) -> bool:
+    async def _renew_from(self, client: MemberClient, tickets: Tickets) -> bool:
         """Renew the lock, and return True, if the tickets stand at this client's number."""
         # A renewal takes two tickets, and the release one. With fewer, a person's run goes on without renewing,
         # because no automation takes the lock then.
-        enough = self._usable(found) >= 3
+        enough = self._usable(tickets) >= 3
         if self.unattended and not enough:
             raise LockLost("the last tickets are left for `etcdmaint rescue`")
-        if found.lowest != self._number:
+        if tickets.lowest != self._number:
             return False
         if enough:
-            return await self._advance(client, found, 2)
+            return await self._advance(client, tickets, 2)
         self._renewed_at = self._clock.monotonic()
         return True
 
-    def _is_after_lost_renewal(self, found: Tickets) -> bool:
+    def _is_after_lost_renewal(self, tickets: Tickets) -> bool:
         """Return whether the tickets stand where one unanswered renewal of ours would have left them."""
         return (
             self._unanswered is not None
-            and self._number == found.lowest - 2
-            and self._clock.monotonic() - self._renewed_at < found.takeover
+            and self._number == tickets.lowest - 2
+            and self._clock.monotonic() - self._renewed_at < tickets.takeover_seconds
         )
 
     async def _why_not_ours(self, client: MemberClient, took: str) -> str:
@@ -317,7 +327,7 @@ class TicketLock:
 
     def abandon(self) -> None:
         """Forget the lock and leave it to expire, because a member may still be defragmenting."""
-        self.abandoned = self._number or self.abandoned
+        self.abandoned_number = self._number or self.abandoned_number
         self._held = False
         self._number = None
 
@@ -330,26 +340,28 @@ class TicketLock:
             tickets = await self.read(client)
             ours = tickets.lowest == self._number or self._is_after_lost_renewal(tickets)
             # After a restore, the same numbers come again.
-            recent = self._clock.monotonic() - self._released_at < tickets.takeover
+            recent = self._clock.monotonic() - self._released_at < tickets.takeover_seconds
             if not (ours and recent) or await self._move(client, tickets, 1):
                 self._number = None
 
-    async def _advance(self, client: MemberClient, found: Tickets, step: int) -> bool:
+    async def _advance(self, client: MemberClient, tickets: Tickets, step: int) -> bool:
         """Move `step` tickets on, to a number that this client then holds. Return whether etcd confirmed it."""
         began = self._clock.monotonic()
         earlier = self._unanswered
-        self._unanswered = found.lowest + step
-        if not await self._move(client, found, step, _NO_LOCK):
+        self._unanswered = tickets.lowest + step
+        if not await self._move(client, tickets, step, _NO_LOCK):
             self._unanswered = earlier
             return False
-        self._number = found.lowest + step
+        self._number = tickets.lowest + step
         self._unanswered = None
         self._renewed_at = began
         return True
 
-    async def _move(self, client: MemberClient, found: Tickets, step: int, *also: Compare) -> bool:
+    async def _move(
+        self, client: MemberClient, tickets: Tickets, step: int, *also: Compare
+    ) -> bool:
         """Delete the lowest `step` tickets if no other move was made. Return whether this call did."""
-        lowest = DeleteOp(_key(found.lowest), _key(found.lowest + step))
+        lowest = DeleteOp(_key(tickets.lowest), _key(tickets.lowest + step))
         return await delete_if(
-            client, [found.unchanged, *also], lowest, timeout=self._timeout, count=step
+            client, [tickets.unchanged_condition, *also], lowest, timeout=self._timeout, count=step
         )

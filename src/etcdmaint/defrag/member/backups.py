@@ -19,16 +19,18 @@ class BackupWaits:
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
         self._deps = lock.deps
-        self._view = lock.view
+        self._view = lock.cluster_view
         self._waited: dict[int, float] = {}
         self._waiting_since: float | None = None
         self._misses_calls: dict[int, bool] = {}
-        self.fresh: MemberMetrics | None = None
-        """The metrics that `wait_left` has last read after a commit, or None if it got none."""
+        self.metrics_after_commit: MemberMetrics | None = None
+        """The metrics that `wait_seconds_left` has last read after a commit, or None if it got none."""
 
     def may_be_uncounted(self, seen: ClusterStatus, member_id: int) -> bool:
         """Return whether the member's release can miss a backup, by the latest metrics that it has shown."""
-        for observation in filter(None, (None if self._misses_calls else self._view.first, seen)):
+        for observation in filter(
+            None, (None if self._misses_calls else self._view.first_healthy_observation, seen)
+        ):
             all_metrics = observation.metrics.items()
             self._misses_calls |= {
                 each: member_metrics.undercounts_grpc_calls
@@ -37,7 +39,7 @@ class BackupWaits:
             }
         return self._misses_calls.get(member_id, False)
 
-    async def wait_left(self, observation: ClusterStatus, member_id: int) -> float | None:
+    async def wait_seconds_left(self, observation: ClusterStatus, member_id: int) -> float | None:
         """Return how many more seconds the run may wait for the member, or None if a backup is ruled out.
 
         This writes to the lock to force a commit, and then reads the member's /metrics again.
@@ -46,9 +48,9 @@ class BackupWaits:
         view = self._view
         # Only a commit updates the number of open reads, and a backup opens its read after its own commit.
         await self._lock.refresh_sizes(0.0)
-        timeout = view.late_pages.timeouts.get(member_id, timing.metrics_timeout)
-        self.fresh = await view.cluster.metrics(member_id, timeout=timeout)
-        all_metrics = {**observation.metrics, member_id: self.fresh}
+        timeout = view.metrics_retries.timeouts.get(member_id, timing.metrics_timeout)
+        self.metrics_after_commit = await view.cluster.metrics(member_id, timeout=timeout)
+        all_metrics = {**observation.metrics, member_id: self.metrics_after_commit}
         now = self._deps.clock.monotonic()
         passed = 0.0 if self._waiting_since is None else now - self._waiting_since
         self._waiting_since = now
@@ -62,9 +64,11 @@ class BackupWaits:
         # A backup copies the whole file, and gets as long for that as a defragmentation would.
         limit = min(timing.member_timeout(status.db_size), timing.settle_limit)
         # The wait must not cost a member its turn before the deadline.
-        rows = self._lock.record.state.waiting_members
-        needed = timing.settle_limit + sum(view.timeouts.get(row.member_id, 0.0) for row in rows)
-        return min(limit - self._waited[member_id], view.remaining - needed)
+        rows = self._lock.record_writer.state.pending_rows
+        needed = timing.settle_limit + sum(
+            view.turn_timeouts.get(row.member_id, 0.0) for row in rows
+        )
+        return min(limit - self._waited[member_id], view.seconds_until_deadline - needed)
 
     def stop_waiting(self) -> None:
         """Stop counting time, because the run does something else."""

@@ -31,9 +31,9 @@ class CompactionWaits:
         self._waited = 0.0
         self._waiting_since: float | None = None
         self.just_ended = False
-        """Whether `wait_left` has just seen the end of a compaction that was waited for."""
+        """Whether `wait_seconds_left` has just seen the end of a compaction that was waited for."""
 
-    async def wait_left(self, observation: ClusterStatus, member_id: int) -> float | None:
+    async def wait_seconds_left(self, observation: ClusterStatus, member_id: int) -> float | None:
         """Return how many more seconds the run may wait for the member's compaction, or None if it has none."""
         self.just_ended = False
         if self._deps.is_rescue:

@@ -28,7 +28,7 @@ class ControlPlaneFinder:
 
     async def has_api_server_on_host(self, member_id: int) -> bool:
         """Whether an API server runs on the member's host. Raises EtcdError."""
-        view = self._lock.view
+        view = self._lock.cluster_view
         member = next((each for each in view.cluster.members if each.id == member_id), None)
         if member is None:
             return False
@@ -38,12 +38,12 @@ class ControlPlaneFinder:
         except PermissionDenied:
             return False
 
-    async def is_stored(self) -> bool:
+    async def stores_control_plane(self) -> bool:
         """Whether a control plane keeps its objects in this etcd."""
         if self._is_stored is None:
             # A search that only serves a warning must not delay the run, so it is tried once.
             self._is_stored = False
-            keyspace = Keyspace(self._lock.view.target.kubernetes_prefix.encode())
+            keyspace = Keyspace(self._lock.cluster_view.target.kubernetes_prefix.encode())
             with suppress(EtcdError, TimeoutError):
                 async with asyncio.timeout(self._timeout):
                     self._is_stored = await has_control_plane(self._lock.client(), keyspace)

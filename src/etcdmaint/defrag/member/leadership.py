@@ -1,7 +1,7 @@
 """Moves etcd's leadership away from a member before its defragmentation, and reads what that would cost.
 
 The cost is in leases: a new leader gives each its whole TTL again, so expiring keys pile up. The checks call
-`observe` and decide. `Steps` then calls `move`, and `confirm` after the next health check.
+`observe` and decide. `RunSteps` then calls `move`, and `confirm` after the next health check.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from etcdmaint.api.vocabulary import EventSeverity, LeaderTransfer, MemberOutcom
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.cluster.inputs import TransferInputs
 from etcdmaint.defrag.locking.run_lock import RunLock
-from etcdmaint.defrag.members import transferee
+from etcdmaint.defrag.members import choose_transferee
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable
@@ -40,7 +40,7 @@ class _Attempts:
     given_up: bool = False
 
 
-class Leadership:
+class LeaderTransfers:
     """Carries out the leadership transfers of one run.
 
     `outcomes` has a sentence for each member whose transfer has succeeded or was given up.
@@ -54,8 +54,8 @@ class Leadership:
         self.outcomes: dict[int, str] = {}
         self._lock = lock
         self._deps = lock.deps
-        self._record = lock.record
-        self._view = lock.view
+        self._record = lock.record_writer
+        self._view = lock.cluster_view
         self._attempts: dict[int, _Attempts] = {}
         self._recorded_until = -math.inf
         self._sampler = LeaseSampler(lock.deps.clock, lock.deps.timing.rpc_timeout)
@@ -63,8 +63,8 @@ class Leadership:
         self._term = 0
         self._sampled_at = -math.inf
 
-    async def observe(self, observation: ClusterStatus, expected: float) -> TransferInputs:
-        """Return the inputs for deciding on a transfer, before the leader is blocked for `expected` seconds."""
+    async def observe(self, observation: ClusterStatus, expected_seconds: float) -> TransferInputs:
+        """Return the inputs for deciding on a transfer, before the leader is blocked for `expected_seconds` seconds."""
         request = self._deps.request
         leader = observation.leader
         await self._read_leases(observation)
@@ -74,11 +74,13 @@ class Leadership:
             leases = replace(leases, seconds_since_transfer=None)
         return TransferInputs(
             leases=leases,
-            file_full_in=self._view.load.file_full_in(self._view.target, leader),
+            seconds_until_file_full=self._view.write_load.seconds_until_file_full(
+                self._view.target, leader
+            ),
             may_stay=request.leader_may_stay or request.leader_transfer is LeaderTransfer.AUTO,
-            blocked=expected,
-            history=self._view.load.until_compacted(leader),
-            watched=self._deps.clock.monotonic() - self._sampled_at,
+            blocked_seconds=expected_seconds,
+            bytes_until_next_compaction=self._view.write_load.bytes_until_next_compaction(leader),
+            watched_seconds=self._deps.clock.monotonic() - self._sampled_at,
         )
 
     async def _read_leases(self, observation: ClusterStatus) -> None:
@@ -108,8 +110,11 @@ class Leadership:
             r.member_id for r in self._record.state.with_outcome(MemberOutcome.DEFRAGMENTED)
         }
         attempts = self._attempts.get(row.member_id, _Attempts())
-        target = transferee(
-            observation, defragmented, failed=attempts.reached, earlier=self._view.first
+        target = choose_transferee(
+            observation,
+            defragmented,
+            failed=attempts.reached,
+            earlier=self._view.first_healthy_observation,
         )
         assert target is not None
         failure: EtcdError | None = None
@@ -150,7 +155,7 @@ class Leadership:
         if (
             self._leases
             and self._leases.seconds_until_prolonged_expire
-            and self._lock.locked
+            and self._lock.has_lock_key
             and now > self._recorded_until
         ):
             with contextlib.suppress(EtcdError):
@@ -165,7 +170,7 @@ class Leadership:
 
         If the member still leads after three attempts, it is defragmented in place.
         """
-        for row in self._record.state.waiting_members:
+        for row in self._record.state.pending_rows:
             attempts = self._attempts.get(row.member_id)
             if attempts is None or attempts.given_up:
                 continue

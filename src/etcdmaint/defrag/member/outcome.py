@@ -15,7 +15,7 @@ from enum import Enum, auto
 
 from etcdmaint.defrag.locking.lock import LockValue
 from etcdmaint.defrag.record import MemberRow
-from etcdmaint.defrag.rule import MemberSizes, Rule, still_due
+from etcdmaint.defrag.rule import DefragRule, MemberSizes, still_due
 from etcdmaint.errors import ClusterNotHealthy, ConnectionLost, EtcdError, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 
@@ -47,12 +47,12 @@ class Conclusion:
     why: str = ""
 
 
-def weigh(
+def infer_outcome(
     row: MemberRow,
     before: LockValue | None,
     metrics: MemberMetrics | None,
     sizes: MemberSizes,
-    rule: Rule,
+    rule: DefragRule,
     *,
     marked: bool,
     failure: EtcdError | None,

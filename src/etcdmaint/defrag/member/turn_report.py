@@ -19,7 +19,7 @@ from etcdmaint.api.vocabulary import EventSeverity, MemberOutcome
 from etcdmaint.defrag.duration import turn_limit
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.member.control_plane import GUIDE, ControlPlaneFinder
-from etcdmaint.defrag.member.turns import Turns
+from etcdmaint.defrag.member.turns import TurnHistory
 from etcdmaint.defrag.notes import EVENT_REASONS, NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import EtcdmaintError
@@ -58,9 +58,9 @@ class FinishedTurn:
 class TurnReport:
     """Sends an event for each turn that passes a deadline. For each deadline, a note names the longest turn."""
 
-    def __init__(self, lock: RunLock, turns: Turns) -> None:
-        self._record = lock.record
-        self._view = lock.view
+    def __init__(self, lock: RunLock, turns: TurnHistory) -> None:
+        self._record = lock.record_writer
+        self._view = lock.cluster_view
         self._turns = turns
         self._control_plane = ControlPlaneFinder(lock)
         self._longest: dict[NoteReason, float] = {}
@@ -90,13 +90,17 @@ class TurnReport:
         elif not seconds:
             self._record.note(RunNote(NoteReason.OTHER, str(turn)))
             self._time_told_of = turn.row.member_id
-        deadline = turn_limit.deadline_of(probes, stated)
+        deadline = turn_limit.controllers_renew_deadline(probes, stated)
         is_known = stated or probes.api_server
-        was_forecast = bool(self._record.state.noted(NoteReason.CONTROLLERS_MAY_EXIT))
+        was_forecast = bool(self._record.state.note_texts_for(NoteReason.CONTROLLERS_MAY_EXIT))
         # If a late turn was predicted, an incomplete measurement does not withdraw the warning.
         is_late = seconds >= deadline or (was_forecast and turn.is_open_ended)
         # Under NOSPACE, controllers had lost their Leases before.
-        if is_late and (is_known or was_forecast or has_controllers) and not self._turns.full:
+        if (
+            is_late
+            and (is_known or was_forecast or has_controllers)
+            and not self._turns.nospace_armed
+        ):
             waits = f"waits {rough_duration(deadline)}{'' if is_known else ' by default'}"
             what = "Controllers may have lost their leader election and exited"
             self._warn(
@@ -105,13 +109,17 @@ class TurnReport:
                 turn,
                 f"kube-controller-manager {waits}. See {GUIDE}",
             )
-        if probes.api_server and seconds > turn_limit.LONG_FOR_API_SERVER:
+        if probes.api_server and seconds > turn_limit.NODE_NOT_READY_SECONDS:
             what = "Nodes that use one API server alone may have become NotReady"
-            why = f"that can happen after {rough_duration(turn_limit.LONG_FOR_API_SERVER)}"
+            why = f"that can happen after {rough_duration(turn_limit.NODE_NOT_READY_SECONDS)}"
             self._warn(NoteReason.NODES_MAY_HAVE_BEEN_NOT_READY, what, turn, why)
         # A probe comes first, because a longer maxTurn does not stop the kubelet.
         for limit in (turn_limit.budget_of(probes, None, ""), self._turns.budget(probes)):
-            if limit.seconds and seconds > limit.seconds and limit.source != turn_limit.CONTROLLERS:
+            if (
+                limit.seconds
+                and seconds > limit.seconds
+                and limit.source != turn_limit.CONTROLLERS_BUDGET_SOURCE
+            ):
                 why = f"{limit.source} allows {rough_duration(limit.seconds)}"
                 what = "A defragmentation passed its time limit"
                 self._warn(NoteReason.TURN_PASSED_LIMIT, what, turn, why)
@@ -126,10 +134,10 @@ class TurnReport:
         probes = self._probes(turn)
         is_known = self._view.target.controllers or probes.api_server
         has_controllers = False
-        if not is_known and turn.seconds >= turn_limit.deadline_of(probes, None):
+        if not is_known and turn.seconds >= turn_limit.controllers_renew_deadline(probes, None):
             with suppress(EtcdmaintError):
                 has_controllers = (
-                    await self._control_plane.is_stored()
+                    await self._control_plane.stores_control_plane()
                     or await self._control_plane.has_api_server_on_host(member_id)
                 )
         self.report_at_once(turn, has_controllers=has_controllers)

@@ -2,7 +2,7 @@
 
 A *turn* is the defragmentation of one member. The member answers no liveness probe meanwhile, so the kubelet
 can restart a member whose turn takes too long. A turn's *budget* is the time that it may take. A run asks
-`Turns` for the history and the budget before each member, and reports the outcome afterwards. The rules are
+`TurnHistory` for the history and the budget before each member, and reports the outcome afterwards. The rules are
 in `defrag/duration/turn_limit.py`.
 
 The history is one JSON value in the etcd itself, the only place that both the operator and the command line
@@ -21,20 +21,20 @@ from functools import partial
 from typing import Any
 
 from etcdmaint.defrag.duration.turn_limit import (
-    TELLING_SIZE,
-    TELLING_TURNS,
-    Budget,
-    Turn,
+    MIN_BYTES_TO_MEASURE_RATE,
+    TURNS_TO_MEASURE_RATE,
+    PastTurn,
+    TurnBudget,
     budget_of,
+    cap_at_controllers_deadline,
     counts_when_full,
-    holds_back,
+    counts_when_writable,
+    is_expired_restart,
     is_explained,
-    is_forgiven,
+    last_restart_of,
     predict,
+    recent_turns,
     restart_limit,
-    restart_of,
-    still_valid,
-    within,
 )
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.notes import NoteReason, RunNote
@@ -52,19 +52,21 @@ MOST_RESTARTS = 10
 _MALFORMED = (ArithmeticError, AttributeError, KeyError, RecursionError, TypeError, ValueError)
 
 
-def with_turn(kept: Sequence[Turn], turn: Turn) -> tuple[Turn, ...]:
-    """Return the history `kept` with `turn` added and old entries dropped, the oldest first.
+def with_turn(history: Sequence[PastTurn], turn: PastTurn) -> tuple[PastTurn, ...]:
+    """Return the history `history` with `turn` added and old entries dropped, the oldest first.
 
     The new turn replaces any restart of the same member. Of the turns without a restart, only the last five
     with at least 100 MB in use stay: smaller ones do not show the disk's speed.
     """
-    turns = [t for t in kept if not (t.restarted and t.member_id == turn.member_id)] + [turn]
+    turns = [t for t in history if not (t.restarted and t.member_id == turn.member_id)] + [turn]
     restarts = [t for t in turns if t.restarted][-MOST_RESTARTS:]
-    large_turns = [t for t in turns if not t.restarted and t.size >= TELLING_SIZE][-TELLING_TURNS:]
+    large_turns = [t for t in turns if not t.restarted and t.size >= MIN_BYTES_TO_MEASURE_RATE][
+        -TURNS_TO_MEASURE_RATE:
+    ]
     return tuple(sorted(restarts + large_turns, key=lambda t: t.finished_at))
 
 
-def encode(turns: Sequence[Turn]) -> bytes:
+def encode(turns: Sequence[PastTurn]) -> bytes:
     """Return the history as the JSON value that is stored in etcd."""
     rows = [
         {
@@ -75,17 +77,17 @@ def encode(turns: Sequence[Turn]) -> bytes:
             "restarted": turn.restarted,
             # JSON has no infinity.
             "budget": 0 if turn.budget == math.inf else turn.budget,
-            **({"presumed": True} if turn.presumed else {}),
-            **({"confirmed": True} if turn.restarted and not turn.doubtful else {}),
-            **({"repeated": True} if turn.repeated else {}),
-            **({"read": round(turn.read, 1)} if turn.read else {}),
+            **({"presumed": True} if turn.restart_is_presumed else {}),
+            **({"confirmed": True} if turn.restarted and not turn.restart_is_unexplained else {}),
+            **({"repeated": True} if turn.restart_is_repeated else {}),
+            **({"read": round(turn.cache_warmup_seconds, 1)} if turn.cache_warmup_seconds else {}),
         }
         for turn in turns
     ]
     return json.dumps({"v": VERSION, "turns": rows}, separators=(",", ":")).encode()
 
 
-def decode(data: bytes) -> tuple[Turn, ...]:
+def decode(data: bytes) -> tuple[PastTurn, ...]:
     """Parse the stored history. Malformed entries are skipped, and a malformed value gives no turns."""
     try:
         rows = json.loads(data)["turns"]
@@ -94,89 +96,101 @@ def decode(data: bytes) -> tuple[Turn, ...]:
         return ()
 
 
-def _parse_turn(row: Any) -> Turn | None:
+def _parse_turn(row: Any) -> PastTurn | None:
     """Parse one entry of the history, or return None if the entry is malformed."""
     try:
         budget = row.get("budget")
-        turn = Turn(
+        turn = PastTurn(
             member_id=int(row["member"], 16),
             size=int(row["inUse"]),
             seconds=float(row["seconds"]),
             finished_at=datetime.fromisoformat(row["finishedAt"]),
             restarted=row.get("restarted") is True,
             budget=None if budget is None else float(budget) or math.inf,
-            presumed=row.get("presumed") is True,
-            doubtful=row.get("restarted") is True and row.get("confirmed") is not True,
-            repeated=row.get("repeated") is True,
-            read=float(row.get("read", 0)),
+            restart_is_presumed=row.get("presumed") is True,
+            restart_is_unexplained=row.get("restarted") is True
+            and row.get("confirmed") is not True,
+            restart_is_repeated=row.get("repeated") is True,
+            cache_warmup_seconds=float(row.get("read", 0)),
         )
     except _MALFORMED:
         return None
     # Rejects negative, infinite and NaN values.
-    plausible = 0 <= turn.size < 2**63 and 0 <= turn.seconds <= turn.seconds + turn.read < math.inf
+    plausible = (
+        0 <= turn.size < 2**63
+        and 0 <= turn.seconds <= turn.seconds + turn.cache_warmup_seconds < math.inf
+    )
     return turn if plausible and turn.finished_at.tzinfo else None
 
 
-async def read_turns(client: MemberClient, *, timeout: float) -> tuple[Turn, ...]:
+async def read_turns(client: MemberClient, *, timeout: float) -> tuple[PastTurn, ...]:
     """Read the whole history from etcd, with one Range request. Raises EtcdError."""
     response = await client.range(TURNS_KEY, timeout=timeout)
     return decode(response.kvs[0].value) if response.kvs else ()
 
 
-class Turns:
+class TurnHistory:
     """Gives one run the history of its etcd and each member's budget, and records the run's own turns.
 
-    For each member, `prepare` comes first: it sets `full`, by which `relevant` and `budget` then decide.
-    `learn` follows the turn. It writes through the run's lock, so only the lock's holder changes the history.
+    For each member, `prepare` comes first: it sets `nospace_armed`, by which `turns_that_count` and `budget` then decide.
+    `record_turn` follows the turn. It writes through the run's lock, so only the lock's holder changes the history.
     """
 
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
         self._deps = lock.deps
-        self._record = lock.record
-        self._view = lock.view
-        self.own: list[Turn] = []
+        self._record = lock.record_writer
+        self._view = lock.cluster_view
+        self.turns_of_this_run: list[PastTurn] = []
         """The turns of this run that ended without a restart."""
-        self.reads: dict[int, float] = {}
+        self.cache_warmup_seconds: dict[int, float] = {}
         """By member ID: the seconds spent on warming the page cache with its file, before its turn."""
         self.last_probes: dict[int, Probes] = {}
         """By member ID: the last result of `probes`."""
-        self.full = False
+        self.nospace_armed = False
         """Whether NOSPACE was armed at the last `prepare`. No controller can renew a Lease then."""
 
-    def relevant(self, kept: Sequence[Turn], probes: Probes) -> list[Turn]:
-        """Return the turns of the history `kept` that count for a member with these liveness probes.
+    def turns_that_count(self, history: Sequence[PastTurn], probes: Probes) -> list[PastTurn]:
+        """Return the turns of the history `history` that count for a member with these liveness probes.
 
         A restart that counts can make the run skip its member. So a restart that no time limit explains
         counts only in some cases, and never under NOSPACE, where a skip would keep etcd read-only.
         """
-        if self.full:
-            return [t for t in kept if counts_when_full(t, probes, self._view.target.controllers)]
+        if self.nospace_armed:
+            return [
+                t for t in history if counts_when_full(t, probes, self._view.target.controllers)
+            ]
         limit = self._restart_limit(probes)
         now = self._deps.clock.now()
-        # A single unexplained restart is dropped if its time rules the limit out as its cause (`holds_back` is
-        # false), or after 12 hours (`is_forgiven`).
-        return [turn for turn in kept if holds_back(turn, limit) and not is_forgiven(turn, now)]
+        # A single unexplained restart is dropped if its time rules the limit out as its cause (`counts_when_writable` is
+        # false), or after 12 hours (`is_expired_restart`).
+        return [
+            turn
+            for turn in history
+            if counts_when_writable(turn, limit) and not is_expired_restart(turn, now)
+        ]
 
     async def prepare(self, member_id: int, *, full: bool) -> Probes:
         """Begin the decision about a member's turn, and return the member's liveness probes.
 
-        `full` says whether NOSPACE is armed. It applies to that turn until its outcome is recorded.
+        `nospace_armed` says whether NOSPACE is armed. It applies to that turn until its outcome is recorded.
         """
-        self.full = full
+        self.nospace_armed = full
         return await self.probes(member_id)
 
     async def estimate(
         self, member_id: int, size: int, *, full: bool = False
-    ) -> tuple[float, Budget]:
+    ) -> tuple[float, TurnBudget]:
         """Return the expected seconds and the budget for a member with `size` bytes in use.
 
-        `full` says whether NOSPACE is armed, for this estimate alone.
+        `nospace_armed` says whether NOSPACE is armed, for this estimate alone.
         """
-        prediction = predict(member_id, size, self.own, await self.read_kept())
+        prediction = predict(
+            member_id, size, self.turns_of_this_run, await self.read_recent_turns()
+        )
         return prediction.seconds, self._budget(await self.probes(member_id), full=full)
 
-    async def learn(
+    async def record_turn(
         self,
         row: MemberRow,
         seconds: float,
@@ -194,40 +208,42 @@ class Turns:
         Raises EtcdError if a restart could not be stored and the caller should try again.
         """
         size = row.db_size_in_use_before or 0
-        turn = Turn(
+        turn = PastTurn(
             member_id=row.member_id,
             # A size without its time would give a wrong rate. A restart needs its size in any case.
             size=size if seconds or restarted else 0,
             seconds=seconds,
             finished_at=self._deps.clock.now(),
-            read=self.reads.get(row.member_id, 0.0) if seconds else 0.0,
+            cache_warmup_seconds=self.cache_warmup_seconds.get(row.member_id, 0.0)
+            if seconds
+            else 0.0,
         )
         if restarted:
-            turn = await self._as_restart(replace(turn, presumed=presumed), at_most)
+            turn = await self._as_restart(replace(turn, restart_is_presumed=presumed), at_most)
             await self._store_restart(turn, row.name)
         else:
             # Without this turn, later runs only predict less well.
             with suppress(EtcdError, LockLost):
                 await self._store(turn)
-            self.own.append(turn)
+            self.turns_of_this_run.append(turn)
         # Only the rescue of a full etcd has a `presence`. It remembers the restarts that etcd cannot store
         # then.
         if presence := self._deps.presence:
             presence.note_turn(turn)
 
-    async def _as_restart(self, turn: Turn, at_most: float) -> Turn:
+    async def _as_restart(self, turn: PastTurn, at_most: float) -> PastTurn:
         """Return the turn marked as a restart, with its budget and whether a time limit explains it."""
         probes = await self.probes(turn.member_id)
         limit = self._restart_limit(probes)
         # The member must have been seen working until its limit was near: of 60 s, for over 60 / 1.5 = 40 s.
         unexplained = not is_explained(turn.seconds, limit)
         if unexplained and limit is not None:
-            # Keep the upper bound, by which `holds_back` judges whether the limit can be the cause.
+            # Keep the upper bound, by which `counts_when_writable` judges whether the limit can be the cause.
             turn = replace(turn, seconds=max(turn.seconds, at_most))
         budget = self.budget(probes).seconds
-        return replace(turn, restarted=True, doubtful=unexplained, budget=budget)
+        return replace(turn, restarted=True, restart_is_unexplained=unexplained, budget=budget)
 
-    async def _store_restart(self, turn: Turn, member_name: str) -> None:
+    async def _store_restart(self, turn: PastTurn, member_name: str) -> None:
         """Store a restart. If etcd is full or the lock is lost, add a note to the run's result instead."""
         try:
             await self._store(turn)
@@ -238,19 +254,19 @@ class Turns:
             )
             self._record.note(RunNote(NoteReason.OTHER, text))
 
-    async def _store(self, turn: Turn) -> None:
+    async def _store(self, turn: PastTurn) -> None:
         """Add a turn to the history in etcd. Raises EtcdError or LockLost."""
-        history = await self.read_kept()
-        has_restarted_before = restart_of(turn.member_id, history) is not None
-        turn = replace(turn, repeated=turn.restarted and has_restarted_before)
+        history = await self.read_recent_turns()
+        has_restarted_before = last_restart_of(turn.member_id, history) is not None
+        turn = replace(turn, restart_is_repeated=turn.restarted and has_restarted_before)
         # A small turn is worth a write only if it clears the member's earlier restart.
-        if turn.restarted or has_restarted_before or turn.size >= TELLING_SIZE:
+        if turn.restarted or has_restarted_before or turn.size >= MIN_BYTES_TO_MEASURE_RATE:
             await self._lock.put(TURNS_KEY, encode(with_turn(history, turn)))
 
-    async def read_kept(self) -> tuple[Turn, ...]:
+    async def read_recent_turns(self) -> tuple[PastTurn, ...]:
         """Read the history from etcd, and return the turns of the last 30 days."""
         turns = await read_turns(self._lock.client(), timeout=self._deps.timing.rpc_timeout)
-        return still_valid(turns, self._deps.clock.now())
+        return recent_turns(turns, self._deps.clock.now())
 
     async def probes(self, member_id: int) -> Probes:
         """Look up the liveness probes that fail while this member defragments."""
@@ -271,11 +287,11 @@ class Turns:
     def _restart_limit(self, probes: Probes) -> float | None:
         return restart_limit(probes, self._view.target.controllers, self._max_turn)
 
-    def budget(self, probes: Probes) -> Budget:
+    def budget(self, probes: Probes) -> TurnBudget:
         """Return how long the prepared turn may take: `maxTurn`, or else what the liveness probes allow."""
-        return self._budget(probes, full=self.full)
+        return self._budget(probes, full=self.nospace_armed)
 
-    def _budget(self, probes: Probes, *, full: bool) -> Budget:
+    def _budget(self, probes: Probes, *, full: bool) -> TurnBudget:
         target = self._view.target
         max_turn = self._max_turn
         has_own_limit = self._deps.request.max_turn is not None
@@ -287,13 +303,17 @@ class Turns:
         budget = budget_of(probes, max_turn, source)
         # Without `maxTurn`, an enforced deadline for the controllers' Leases can shorten the budget. It does
         # not apply under NOSPACE, when the controllers cannot renew their Leases anyway.
-        return budget if full or max_turn is not None else within(budget, target.controllers)
+        return (
+            budget
+            if full or max_turn is not None
+            else cap_at_controllers_deadline(budget, target.controllers)
+        )
 
 
 _TIMEOUT_SECONDS = 2.0
 
 
-async def read_turns_for_advice(cluster: ClusterClient, now: datetime) -> tuple[Turn, ...]:
+async def read_turns_for_advice(cluster: ClusterClient, now: datetime) -> tuple[PastTurn, ...]:
     """Return the recent defragmentations of this etcd, or none if no voter gives them at once.
 
     Without records, a prediction uses the assumed rate of the disk.
@@ -302,4 +322,4 @@ async def read_turns_for_advice(cluster: ClusterClient, now: datetime) -> tuple[
         _, turns = await ask_any_voter(cluster, partial(read_turns, timeout=_TIMEOUT_SECONDS))
     except EtcdError:
         return ()
-    return still_valid(turns, now)
+    return recent_turns(turns, now)

@@ -3,7 +3,7 @@
 `status.failures` counts those runs, and the wait doubles with each: 5, 10, 20 minutes, up to 6 hours. After
 *empty* runs, which found no member to defragment, the wait applies only to the thresholds in `spec.when`.
 
-An empty run has the reason `NOTHING_TO_DO`. A `Withheld` is a reason why no run is created, with its end.
+An empty run has the reason `NOTHING_TO_DO`. A `NoRunReason` is a reason why no run is created, with its end.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, LastRun
 from etcdmaint.api.metadata import allowed_unsafe_version
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.defrag.scheduling.policy_record import NOTHING_TO_DO, Situation
-from etcdmaint.defrag.scheduling.withheld import Withheld, backing_off, found_nothing
+from etcdmaint.defrag.scheduling.policy_record import NOTHING_TO_DO, PolicyInputs
+from etcdmaint.defrag.scheduling.withheld import NoRunReason, backing_off, found_nothing
 from etcdmaint.errors import UnsafeEtcdVersion
 
 _FIRST_WAIT: Final = timedelta(minutes=5)
@@ -42,8 +42,8 @@ def _wait_after(runs: int) -> timedelta:
 
 
 def after_empty_runs(
-    situation: Situation, status: EtcdDefragPolicyStatus, member: ConnectionMember
-) -> Withheld | None:
+    inputs: PolicyInputs, status: EtcdDefragPolicyStatus, member: ConnectionMember
+) -> NoRunReason | None:
     """Return the wait before this member may trigger a run by a threshold again, or None.
 
     The first empty run causes no wait, because its trigger only had outdated measurements. A file that has
@@ -53,21 +53,21 @@ def after_empty_runs(
     repeats = (status.failures or 0) - 1
     if not (last and last.completed_at and last.reason == NOTHING_TO_DO and repeats > 0):
         return None
-    if abs(situation.now - last.completed_at) >= _wait_after(repeats) or _has_grown(
-        situation, last, member
+    if abs(inputs.now - last.completed_at) >= _wait_after(repeats) or _has_grown(
+        inputs, last, member
     ):
         return None
     return found_nothing(last.completed_at + _wait_after(repeats))
 
 
-def _has_grown(situation: Situation, last: LastRun, member: ConnectionMember) -> bool:
+def _has_grown(inputs: PolicyInputs, last: LastRun, member: ConnectionMember) -> bool:
     """Return whether the member's file has grown by over a quarter of its distance to the quota.
 
     The base is its size in the last run, or else in the oldest sample. With a quota of 2 GiB, a file of 1 GiB
     must pass 1.25 GiB.
     """
-    sizes = {each.member_id: each.db_size for each in situation.samples[0].members}
-    for run in (each for each in situation.runs if each.name == last.name):
+    sizes = {each.member_id: each.db_size for each in inputs.samples[0].members}
+    for run in (each for each in inputs.runs if each.name == last.name):
         rows = EtcdDefragStatus.from_object(run.obj).members
         sizes |= {row.member_id: row.db_size_before for row in rows if row.member_id is not None}
     if not (before := sizes.get(member.member_id)):
@@ -75,27 +75,27 @@ def _has_grown(situation: Situation, last: LastRun, member: ConnectionMember) ->
     return 4 * ((member.db_size or 0) - before) > (member.quota or 0) - before > 0
 
 
-def back_off(situation: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
+def back_off(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> NoRunReason | None:
     """Return the back-off that is in force after failed or futile runs, or None."""
     last = status.last_run
     until = end_of_back_off(status)
     if until is None or last is None or last.completed_at is None:
         return None
     # `abs`, because a wrong clock may have dated the run's end in the future.
-    if abs(situation.now - last.completed_at) >= until - last.completed_at or _has_new_override(
-        situation, last
+    if abs(inputs.now - last.completed_at) >= until - last.completed_at or _has_new_override(
+        inputs, last
     ):
         return None
     return backing_off(status, until)
 
 
-def _has_new_override(situation: Situation, last: LastRun) -> bool:
+def _has_new_override(inputs: PolicyInputs, last: LastRun) -> bool:
     """Return whether the run failed for an unsafe etcd release, and the policy has another override since.
 
     The override is an annotation, which makes no new generation, so it does not count as an edit.
     """
-    allowed = allowed_unsafe_version(situation.policy.metadata.annotations)
-    run = next((each for each in situation.runs if each.name == last.name), None)
+    allowed = allowed_unsafe_version(inputs.policy.metadata.annotations)
+    run = next((each for each in inputs.runs if each.name == last.name), None)
     if last.reason != UnsafeEtcdVersion.reason or not allowed or run is None:
         return False
     return allowed != allowed_unsafe_version(nested_mapping(run.obj, "metadata", "annotations"))

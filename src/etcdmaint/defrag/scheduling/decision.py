@@ -6,8 +6,8 @@ whenever an input has changed, and carries the decision out. A decision asks for
 that follows from its time. So a run that was just created, and one that a killed process created, are the same
 case.
 
-The inputs are a `Situation`. Its `refusal` says why this operator must not act on the policy, `room` that
---max-concurrent-runs lets a run begin now, and `busy` that the cluster has an unfinished run. Its `attempt` is
+The inputs are a `PolicyInputs`. Its `refusal` says why this operator must not act on the policy, `has_free_slot` that
+--max-concurrent-runs lets a run begin now, and `cluster_has_unfinished_run` that the cluster has an unfinished run. Its `attempt` is
 the outcome of creating the run that the last decision asked for. `STAMP_FAILED` is the result if that could not
 be created.
 """
@@ -35,10 +35,10 @@ from etcdmaint.defrag.scheduling import withheld
 from etcdmaint.defrag.scheduling.back_off import back_off
 from etcdmaint.defrag.scheduling.explanation import active_message, with_retry
 from etcdmaint.defrag.scheduling.policy_record import (
-    Attempt,
     NewRun,
-    OwnRun,
-    Situation,
+    PolicyInputs,
+    PolicyRun,
+    RunAttempt,
     active_condition,
     expired_runs,
     healthy_condition,
@@ -52,11 +52,11 @@ from etcdmaint.defrag.scheduling.triggers import (
     thresholds_of,
     trigger,
 )
-from etcdmaint.defrag.scheduling.withheld import Withheld
+from etcdmaint.defrag.scheduling.withheld import NoRunReason
 from etcdmaint.errors import InvalidInput
 
 SUSPENDED: Final = "Suspended"
-LONGEST_PAUSE: Final = 60.0
+MAX_SECONDS_BETWEEN_DECISIONS: Final = 60.0
 """The most seconds between two decisions, so that a corrected clock is noticed."""
 
 START: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -66,54 +66,56 @@ _SCHEDULING_REASONS = ("Scheduled", PolicyResult.STAMP_FAILED)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Decision:
-    """What the controller must do: write `status` and `conditions`, then create `run` and delete `expired`."""
+class PolicyDecision:
+    """What the controller must do: write `status` and `conditions`, then create `run_to_create` and delete `expired_runs`."""
 
     status: EtcdDefragPolicyStatus
     conditions: Mapping[PolicyCondition, Condition]
-    run: NewRun | None = None
-    told: Attempt | None = None
+    run_to_create: NewRun | None = None
+    attempt_to_report: RunAttempt | None = None
     """The attempt to report, as a metric and an event."""
-    expired: Sequence[OwnRun] = ()
-    withdrawn: Sequence[OwnRun] = ()
+    expired_runs: Sequence[PolicyRun] = ()
+    withdrawn_runs: Sequence[PolicyRun] = ()
     """Real runs that have not begun, while the policy allows none. They are deleted too."""
-    waits: datetime | None = None
+    waiting_for_slot_since: datetime | None = None
     """Since when a due run has waited for a slot of --max-concurrent-runs."""
-    pause: float = LONGEST_PAUSE
+    seconds_until_next_decision: float = MAX_SECONDS_BETWEEN_DECISIONS
     """The seconds until the next decision, unless an input changes first."""
 
 
-def decide(it: Situation) -> Decision:
-    """Return the policy's next status, and at most one run to create. `it` has all inputs.
+def decide(inputs: PolicyInputs) -> PolicyDecision:
+    """Return the policy's next status, and at most one run to create. `inputs` has all inputs.
 
     A policy that is refused, suspended or has an invalid schedule creates no run. Otherwise, the triggers are
     tried in this order, until one gives a `_Choice` that is not open: a due tick, a condition in `spec.when`,
     and the first run of a dry-run policy.
 
     A run takes two decisions. The first asks for it, and leaves its tick due. The second gets the outcome as
-    `it.attempt`, and moves the schedule on. A tick that is skipped takes only one.
+    `inputs.attempt`, and moves the schedule on. A tick that is skipped takes only one.
 
-    `it.status` is the stored status, and `status` the next one, which is built here.
+    `inputs.status` is the stored status, and `status` the next one, which is built here.
     """
-    active_before = find_condition(it.status.conditions, PolicyCondition.ACTIVE)
-    edited = active_before is not None and active_before.get("observedGeneration") != it.generation
-    status = with_results(it, edited=edited)
-    status = status.model_copy(update={"awaits_free_space": awaits_free_space(it) or None})
+    active_before = find_condition(inputs.status.conditions, PolicyCondition.ACTIVE)
+    edited = (
+        active_before is not None and active_before.get("observedGeneration") != inputs.generation
+    )
+    status = with_results(inputs, edited=edited)
+    status = status.model_copy(update={"awaits_free_space": awaits_free_space(inputs) or None})
     ticks: _Ticks | None = None
-    refusal = it.refusal
-    if refusal is None and it.policy.suspended:
-        refusal = Condition(False, SUSPENDED, withheld.suspension(it.policy))
-    if refusal is None and (schedule_spec := it.policy.spec.schedule) is not None:
+    refusal = inputs.refusal
+    if refusal is None and inputs.policy.suspended:
+        refusal = Condition(False, SUSPENDED, withheld.suspension_message(inputs.policy))
+    if refusal is None and (schedule_spec := inputs.policy.spec.schedule) is not None:
         try:
             schedule = parse_schedule(schedule_spec.cron, schedule_spec.timezone)
             ticks = _Ticks(
-                it, schedule, jitter(it.policy.metadata.uid, schedule_spec.jitter_seconds)
+                inputs, schedule, jitter(inputs.policy.metadata.uid, schedule_spec.jitter_seconds)
             )
         except InvalidInput as error:
             refusal = Condition(False, "InvalidSchedule", f"spec.schedule.{error}")
     if refusal is not None:
         status = status.model_copy(update={"next_schedule_time": None})
-        return _build_decision(it, status, refusal, _Choice())
+        return _build_decision(inputs, status, refusal, _Choice())
     # After an edit or a suspension, the schedule starts from now, and missed ticks are dropped.
     resumed = edited or (
         active_before is not None and active_before.get("reason") not in _SCHEDULING_REASONS
@@ -121,15 +123,15 @@ def decide(it: Situation) -> Decision:
     due = ticks.due(status, from_now=resumed) if ticks is not None else None
     status = status.model_copy(update={"next_schedule_time": due})
     # With an attempt to report, the choice is not open, so this decision creates no further run.
-    choice = _Choice(told=it.attempt)
-    if choice.is_open and ticks is not None and due is not None and due <= it.now:
-        choice = _at_tick(it, status, ticks, due)
+    choice = _Choice(attempt_to_report=inputs.attempt)
+    if choice.is_open and ticks is not None and due is not None and due <= inputs.now:
+        choice = _at_tick(inputs, status, ticks, due)
     if choice.is_open:
-        choice = _on_condition(it, status)
+        choice = _on_condition(inputs, status)
     if choice.is_open:
-        choice = _first_dry_run(it, status) or choice
+        choice = _first_dry_run(inputs, status) or choice
     run = choice.run
-    attempt = choice.told
+    attempt = choice.attempt_to_report
     # A tick has had its attempt, with whatever result, so the schedule moves on.
     if attempt is not None and attempt.run.tick is not None and ticks is not None:
         following = ticks.following(attempt.run.tick)
@@ -145,18 +147,26 @@ def decide(it: Situation) -> Decision:
                 "unsuccessful_ticks": None if succeeded else (status.unsuccessful_ticks or 0) + 1,
             }
         )
-    decision = _build_decision(it, status, None, choice)
+    decision = _build_decision(inputs, status, None, choice)
     # A killed process may have created this very run, which has finished since. If it were deleted before the
     # status records it, it would be created again.
-    expired = [old_run for old_run in decision.expired if run is None or old_run.name != run.name]
-    return replace(decision, run=run, told=attempt, waits=choice.waits, expired=expired)
+    expired = [
+        old_run for old_run in decision.expired_runs if run is None or old_run.name != run.name
+    ]
+    return replace(
+        decision,
+        run_to_create=run,
+        attempt_to_report=attempt,
+        waiting_for_slot_since=choice.waiting_for_slot_since,
+        expired_runs=expired,
+    )
 
 
 @dataclass(frozen=True, slots=True)
 class _Ticks:
     """The schedule of one policy. Each run is due at its tick plus the policy's jitter."""
 
-    situation: Situation
+    situation: PolicyInputs
     schedule: Schedule
     jitter: timedelta
 
@@ -189,125 +199,133 @@ class _Ticks:
 class _Choice:
     """What follows from one trigger: a `run` to create, an attempt to report, or a wait for a slot.
 
-    `told` and `waits` are as in `Decision`.
+    `attempt_to_report` and `waiting_for_slot_since` are as in `PolicyDecision`.
     """
 
     run: NewRun | None = None
-    told: Attempt | None = None
-    waits: datetime | None = None
-    reason: Withheld | None = None
+    attempt_to_report: RunAttempt | None = None
+    waiting_for_slot_since: datetime | None = None
+    reason: NoRunReason | None = None
     """Why no run is made."""
 
     @property
     def is_open(self) -> bool:
         """Whether nothing follows from this trigger, so that the next one is considered."""
-        return self.run is None and self.told is None and self.waits is None
+        return (
+            self.run is None
+            and self.attempt_to_report is None
+            and self.waiting_for_slot_since is None
+        )
 
 
-def _refused(run: NewRun, result: PolicyResult, reason: Withheld) -> _Choice:
+def _refused(run: NewRun, result: PolicyResult, reason: NoRunReason) -> _Choice:
     """Return the choice not to create `run`. The Event and the condition get the same words."""
-    return _Choice(told=Attempt(run, result, reason.text), reason=reason)
+    return _Choice(attempt_to_report=RunAttempt(run, result, reason.text), reason=reason)
 
 
 def _at_tick(
-    situation: Situation, status: EtcdDefragPolicyStatus, ticks: _Ticks, due: datetime
+    inputs: PolicyInputs, status: EtcdDefragPolicyStatus, ticks: _Ticks, due: datetime
 ) -> _Choice:
     """Decide about a tick that is due: create its run, wait for a slot, or skip the tick."""
-    spec = situation.policy.spec
+    spec = inputs.policy.spec
     tick = ticks.newest(due)
-    name = f"{situation.policy.metadata.name}-{_epoch_minutes(tick)}"
-    run = NewRun(name=name, cause=RunCause.SCHEDULE, tick=tick, shares={})
-    if any(own.name == name for own in situation.runs):
+    name = f"{inputs.policy.metadata.name}-{_epoch_minutes(tick)}"
+    run = NewRun(name=name, cause=RunCause.SCHEDULE, tick=tick, threshold_overrides={})
+    if any(own.name == name for own in inputs.runs):
         return _Choice(run=run)  # It exists already. Creating it again checks that it is the same.
-    late = timedelta(seconds=int((situation.now - tick - ticks.jitter).total_seconds()))
+    late = timedelta(seconds=int((inputs.now - tick - ticks.jitter).total_seconds()))
     deadline = spec.starting_deadline_seconds
     if deadline is not None and late > timedelta(seconds=deadline):
         return _refused(run, PolicyResult.MISSED, withheld.missed(tick))
-    if wait := back_off(situation, status):
+    if wait := back_off(inputs, status):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
-    unfinished = [own.name for own in situation.runs if not own.phase.is_terminal]
+    unfinished = [own.name for own in inputs.runs if not own.phase.is_terminal]
     # `Forbid` permits no unfinished run, and `Allow` one.
     if len(unfinished) > (spec.concurrency_policy is ConcurrencyPolicy.ALLOW):
         message = f"No run is made, since {unfinished[0]} is not over."
-        return _Choice(told=Attempt(run, PolicyResult.FORBIDDEN, message))
-    return _Choice(run=run) if situation.room else _Choice(waits=due, reason=withheld.NO_SLOT)
+        return _Choice(attempt_to_report=RunAttempt(run, PolicyResult.FORBIDDEN, message))
+    return (
+        _Choice(run=run)
+        if inputs.has_free_slot
+        else _Choice(waiting_for_slot_since=due, reason=withheld.NO_SLOT)
+    )
 
 
-def _on_condition(situation: Situation, status: EtcdDefragPolicyStatus) -> _Choice:
+def _on_condition(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> _Choice:
     """Decide whether a condition in `spec.when` creates a run now."""
-    cause = trigger(situation, status)
+    cause = trigger(inputs, status)
     if not isinstance(cause, RunCause):
         return _Choice(reason=cause)
-    name = f"{triggered_run_prefix(situation.policy)}{_epoch_minutes(situation.now)}"
-    run = NewRun(name=name, cause=cause, shares=thresholds_of(situation, cause))
+    name = f"{triggered_run_prefix(inputs.policy)}{_epoch_minutes(inputs.now)}"
+    run = NewRun(name=name, cause=cause, threshold_overrides=thresholds_of(inputs, cause))
     # The last run lacked free space, and there is some now. A back-off would only prolong the outage.
-    freed = cause is RunCause.NO_SPACE and is_space_freed(situation, status)
-    if not freed and (wait := back_off(situation, status)):
+    freed = cause is RunCause.NO_SPACE and is_space_freed(inputs, status)
+    if not freed and (wait := back_off(inputs, status)):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
     if status.last_run is not None and status.last_run.name == name:
         return _Choice(reason=withheld.UNDECIDED)  # this minute's name is taken
     return (
         _Choice(run=run)
-        if situation.room
-        else _Choice(waits=situation.now, reason=withheld.NO_SLOT)
+        if inputs.has_free_slot
+        else _Choice(waiting_for_slot_since=inputs.now, reason=withheld.NO_SLOT)
     )
 
 
-def _first_dry_run(situation: Situation, status: EtcdDefragPolicyStatus) -> _Choice | None:
+def _first_dry_run(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> _Choice | None:
     """Give a dry-run policy a run ahead of its schedule: one for each spec, until it has created another."""
-    spec = situation.policy.spec
-    metadata = situation.policy.metadata
+    spec = inputs.policy.spec
+    metadata = inputs.policy.metadata
     # Only spec.dryRun counts. The dry-run annotation can be removed without a new generation.
     # A repeated create would then make a real run.
     if not spec.dry_run or spec.schedule is None:
         return None
     prefix = f"{metadata.name}-dry-"
     # An earlier policy of this name may have left its runs.
-    name = prefix + sha256(f"{metadata.uid}/{situation.generation}".encode()).hexdigest()[:6]
+    name = prefix + sha256(f"{metadata.uid}/{inputs.generation}".encode()).hexdigest()[:6]
     last_run = status.last_run
     # This spec has had its first dry run, or the policy has created a regular run.
     if last_run is not None and (last_run.name == name or not last_run.name.startswith(prefix)):
         return None
-    if not situation.connection_healthy or situation.cluster_fault:
+    if not inputs.connection_healthy or inputs.cluster_fault:
         is_connection = spec.cluster_ref.kind is ClusterKind.ETCD_CONNECTION
         return _Choice(reason=withheld.FIRST_DRY_RUN) if is_connection else None
-    if situation.busy:
+    if inputs.cluster_has_unfinished_run:
         return _Choice(reason=withheld.OTHER_RUN)
-    if not situation.room:
+    if not inputs.has_free_slot:
         return _Choice(reason=withheld.NO_SLOT)
-    return _Choice(run=NewRun(name=name, cause=RunCause.SCHEDULE, shares={}))
+    return _Choice(run=NewRun(name=name, cause=RunCause.SCHEDULE, threshold_overrides={}))
 
 
 def _build_decision(
-    situation: Situation, status: EtcdDefragPolicyStatus, refusal: Condition | None, choice: _Choice
-) -> Decision:
+    inputs: PolicyInputs, status: EtcdDefragPolicyStatus, refusal: Condition | None, choice: _Choice
+) -> PolicyDecision:
     """Build the conditions, the runs to delete, and the time until the next decision.
 
     `refusal` is the condition Active of a policy that may not create runs. Unlike `situation.refusal`, it also
     covers a suspension and an invalid schedule. Ready equals Active, except that a suspended policy is Ready.
     """
-    healthy = healthy_condition(situation, status, choice.told)
-    active = refusal or active_condition(situation, status, choice.told)
+    healthy = healthy_condition(inputs, status, choice.attempt_to_report)
+    active = refusal or active_condition(inputs, status, choice.attempt_to_report)
     if active.status:
         # Only the message changes. With another reason, an earlier release
         # would take the policy for resumed, and drop a tick.
         message = active_message(
-            situation, status, healthy, choice.reason, makes_run=choice.run is not None
+            inputs, status, healthy, choice.reason, makes_run=choice.run is not None
         )
         active = replace(active, message=message)
     elif refusal is None:
         active = replace(active, message=with_retry(status, active.message))
     fault = not active.status and active.reason != SUSPENDED
     due = status.next_schedule_time
-    seconds = LONGEST_PAUSE if due is None else (due - situation.now).total_seconds()
+    seconds = MAX_SECONDS_BETWEEN_DECISIONS if due is None else (due - inputs.now).total_seconds()
     # The policy allows no real run now, so those that have not begun are deleted.
-    stopped = situation.refusal is None and (situation.policy.suspended or situation.policy.dry_run)
+    stopped = inputs.refusal is None and (inputs.policy.suspended or inputs.policy.dry_run)
     waiting = (
         run
-        for run in situation.runs
-        if run.phase in (RunPhase.NEW, RunPhase.PENDING) and not run.dry
+        for run in inputs.runs
+        if run.phase in (RunPhase.NEW, RunPhase.PENDING) and not run.is_dry_run
     )
-    return Decision(
+    return PolicyDecision(
         status=status,
         conditions={
             PolicyCondition.READY: replace(active, status=not fault),
@@ -315,9 +333,11 @@ def _build_decision(
             PolicyCondition.HEALTHY: healthy,
         },
         # Of a policy that another operator acts on, nothing is deleted.
-        expired=expired_runs(situation) if situation.refusal is None else (),
-        withdrawn=tuple(waiting) if stopped else (),
-        pause=min(LONGEST_PAUSE, seconds) if seconds > 0 else 5.0,
+        expired_runs=expired_runs(inputs) if inputs.refusal is None else (),
+        withdrawn_runs=tuple(waiting) if stopped else (),
+        seconds_until_next_decision=min(MAX_SECONDS_BETWEEN_DECISIONS, seconds)
+        if seconds > 0
+        else 5.0,
     )
 
 

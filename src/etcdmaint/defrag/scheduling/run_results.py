@@ -33,13 +33,13 @@ from etcdmaint.defrag.scheduling.policy_record import (
     NOTHING_TO_DO,
     RECHECKING,
     THRESHOLD_CAUSES,
-    Attempt,
-    OwnRun,
-    Situation,
-    exceeds_share,
-    is_empty,
+    PolicyInputs,
+    PolicyRun,
+    RunAttempt,
+    exceeds_threshold,
+    found_nothing_to_do,
+    is_sampled_before,
     triggered_run_prefix,
-    was_before,
 )
 from etcdmaint.defrag.scheduling.skipped_leader import skipped_leader, with_lowest_in_use
 from etcdmaint.errors import SpaceExceeded
@@ -48,30 +48,30 @@ _LONGEST_INTERVAL: Final = timedelta(days=30)
 """The maximum of `when.minIntervalSeconds`. An older defragmentation cannot delay a run."""
 
 
-def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
+def with_results(inputs: PolicyInputs, *, edited: bool) -> EtcdDefragPolicyStatus:
     """Return the policy's status, updated with the last attempt and with the runs that have newly finished.
 
     `edited` says that the spec has changed, which resets the counters.
     """
-    results = _Results(it, edited=edited)
-    if it.attempt is not None:
-        results.add_attempt(it.attempt)
-    for run in _newly_finished(it):
+    results = _Results(inputs, edited=edited)
+    if inputs.attempt is not None:
+        results.add_attempt(inputs.attempt)
+    for run in _newly_finished(inputs):
         results.add_finished_run(run)
     results.check_alarm()
     results.check_deleted_run()
     return results.to_status()
 
 
-def _newly_finished(situation: Situation) -> list[OwnRun]:
+def _newly_finished(inputs: PolicyInputs) -> list[PolicyRun]:
     """Return the finished runs that were just created or are still in `status.active`, by their end.
 
     The next status no longer lists them, so each run is counted once.
     """
-    uncounted = {run.name for run in situation.status.active}
-    if situation.attempt is not None and situation.attempt.result is PolicyResult.CREATED:
-        uncounted.add(situation.attempt.run.name)
-    finished = (run for run in situation.runs if run.phase.is_terminal and run.name in uncounted)
+    uncounted = {run.name for run in inputs.status.active}
+    if inputs.attempt is not None and inputs.attempt.result is PolicyResult.CREATED:
+        uncounted.add(inputs.attempt.run.name)
+    finished = (run for run in inputs.runs if run.phase.is_terminal and run.name in uncounted)
     return sorted(finished, key=lambda run: run.ended)
 
 
@@ -80,13 +80,13 @@ class _Results:
 
     `with_results` calls the public methods in their order here, and each sees the `_last_run` of those before.
     `_streak` becomes `status.failures`, and `_is_empty_streak` says which kind it counts. A run is *futile* if
-    it has not cleared the threshold that triggered it. `situation.samples` are measurements of the cluster, the
+    it has not cleared the threshold that triggered it. `inputs.samples` are measurements of the cluster, the
     newest last.
     """
 
-    def __init__(self, situation: Situation, *, edited: bool) -> None:
-        status = situation.status
-        self._situation = situation
+    def __init__(self, inputs: PolicyInputs, *, edited: bool) -> None:
+        status = inputs.status
+        self._situation = inputs
         self._last_run = status.last_run
         self._last_success = status.last_successful_time
         self._defragmented_at = {m.member_id: m.defragmented_at for m in status.members}
@@ -97,7 +97,7 @@ class _Results:
         # `RECHECKING` is the reason of an unfinished run that follows an empty one.
         self._is_empty_streak = last_reason in (NOTHING_TO_DO, RECHECKING)
 
-    def add_attempt(self, attempt: Attempt) -> None:
+    def add_attempt(self, attempt: RunAttempt) -> None:
         """Record that a run was created, or that its EtcdDefrag could not be created."""
         run = attempt.run
         samples = self._situation.samples
@@ -121,21 +121,21 @@ class _Results:
             )
             self._streak = 1 if self._is_empty_streak else self._streak + 1
 
-    def add_finished_run(self, run: OwnRun) -> None:
+    def add_finished_run(self, run: PolicyRun) -> None:
         """Count a finished run, record what it did to the members, and make it the last run."""
         run_status = EtcdDefragStatus.from_object(run.obj)
         last_run = self._last_run
         # The status keeps the cause of the last run only.
         cause = last_run.cause if last_run and last_run.name == run.name else None
         thresholds = _triggering_thresholds(self._situation, run, last_run)
-        was_empty = bool(thresholds) and is_empty(run_status)
+        was_empty = bool(thresholds) and found_nothing_to_do(run_status)
         was_futile = any(_was_futile(self._situation, each, run) for each in thresholds)
         self._update_streak(run, cause, was_empty=was_empty, was_futile=was_futile)
         if run.phase is RunPhase.COMPLETE:
             now = self._situation.now
             self._unsuccessful_ticks = None
             self._skipped_leader = skipped_leader(run_status, self._skipped_leader, now)
-            if not run.dry:
+            if not run.is_dry_run:
                 self._last_success = run_status.completed_at
         self._defragmented_at |= _defragmentation_times(run_status)
         end = find_condition(run_status.conditions, run.phase) or {}
@@ -149,7 +149,7 @@ class _Results:
         )
 
     def _update_streak(
-        self, run: OwnRun, cause: RunCause | None, *, was_empty: bool, was_futile: bool
+        self, run: PolicyRun, cause: RunCause | None, *, was_empty: bool, was_futile: bool
     ) -> None:
         """Lengthen the streak after an empty, failed or futile run, and end it after a success."""
         if was_empty != self._is_empty_streak:
@@ -161,7 +161,7 @@ class _Results:
         # proves nothing, whether it was scheduled or its cause is unknown. One for a threshold has counted
         # as empty or futile above.
         elif cause is not RunCause.NO_SPACE and not (
-            cause in (None, RunCause.SCHEDULE) and run.dry
+            cause in (None, RunCause.SCHEDULE) and run.is_dry_run
         ):
             self._streak = 0
 
@@ -174,7 +174,11 @@ class _Results:
             RunPhase.COMPLETE,
         ):
             return
-        if not samples or not samples[-1].healthy or was_before(samples[-1], last_run.completed_at):
+        if (
+            not samples
+            or not samples[-1].healthy
+            or is_sampled_before(samples[-1], last_run.completed_at)
+        ):
             return
         # This reason marks the run as counted, so that later measurements do not count it again.
         is_counted = last_run.reason == SpaceExceeded.reason
@@ -231,7 +235,7 @@ def _defragmentation_times(run: EtcdDefragStatus) -> dict[int, datetime]:
 
 
 def _triggering_thresholds(
-    situation: Situation, run: OwnRun, last_run: LastRun | None
+    inputs: PolicyInputs, run: PolicyRun, last_run: LastRun | None
 ) -> list[RunCause]:
     """Return the thresholds that may have triggered a run. A scheduled run has none."""
     if last_run is None or last_run.cause is None:
@@ -240,8 +244,8 @@ def _triggering_thresholds(
         return [last_run.cause] if last_run.cause in THRESHOLD_CAUSES else []
     # A later run has replaced this one in the status, as `concurrencyPolicy: Allow` permits. The name still
     # shows that `spec.when` triggered this run, but not by which threshold.
-    when = situation.policy.spec.when
-    if when is None or not run.name.startswith(triggered_run_prefix(situation.policy)):
+    when = inputs.policy.spec.when
+    if when is None or not run.name.startswith(triggered_run_prefix(inputs.policy)):
         return []
     thresholds = {
         RunCause.QUOTA_USAGE: when.quota_usage_above,
@@ -250,17 +254,17 @@ def _triggering_thresholds(
     return [cause for cause, threshold in thresholds.items() if threshold is not None]
 
 
-def _was_futile(situation: Situation, cause: RunCause, run: OwnRun) -> bool:
+def _was_futile(inputs: PolicyInputs, cause: RunCause, run: PolicyRun) -> bool:
     """Return whether the run defragmented nothing, or left a voter above the threshold `cause`.
 
     This goes by the sizes that the run recorded, because an idle etcd does not update its size in use.
     A leader that was skipped for its expiring keys does not count: `skipped_leader.py` times its retry.
     """
-    when = situation.policy.spec.when
+    when = inputs.policy.spec.when
     if when is None:
         return False
     rows = EtcdDefragStatus.from_object(run.obj).members
-    if run.dry or not any(
+    if run.is_dry_run or not any(
         row.outcome is MemberOutcome.DEFRAGMENTED or row.reason == EXPIRING_KEYS for row in rows
     ):
         return True
@@ -268,6 +272,6 @@ def _was_futile(situation: Situation, cause: RunCause, run: OwnRun) -> bool:
         size = row.db_size_before if row.db_size_after is None else row.db_size_after
         if size is not None and row.role is not MemberRole.LEARNER and row.reason != EXPIRING_KEYS:
             sizes = MemberSizes(size, row.db_size_in_use_before or 0, row.quota_bytes)
-            if exceeds_share(when, cause, sizes):
+            if exceeds_threshold(when, cause, sizes):
                 return True
     return False

@@ -2,10 +2,10 @@
 
 NOSPACE triggers at once. A *threshold*, for quota usage or for fragmentation, triggers when the same member
 exceeds it in two measurements in a row. That threshold is then added to the run's rule. `decision.decide` calls
-`trigger`. A `Withheld` is a reason why no run is created.
+`trigger`. A `NoRunReason` is a reason why no run is created.
 
-A *sample* is one measurement of the cluster, and `situation.samples` has the last two. `UNDECIDED` means that
-the next one decides. `situation.busy` says that the cluster has an unfinished run, of this policy or not.
+A *sample* is one measurement of the cluster, and `inputs.samples` has the last two. `UNDECIDED` means that
+the next one decides. `inputs.cluster_has_unfinished_run` says that the cluster has an unfinished run, of this policy or not.
 """
 
 from __future__ import annotations
@@ -18,70 +18,78 @@ from fractions import Fraction
 from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, WhenSpec
 from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause, RunPhase
-from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, DefragRule, MemberSizes, evaluate
 from etcdmaint.defrag.scheduling import withheld
 from etcdmaint.defrag.scheduling.back_off import after_empty_runs
 from etcdmaint.defrag.scheduling.policy_record import (
     THRESHOLD_CAUSES,
-    Sample,
-    Situation,
-    exceeds_share,
-    was_before,
+    ClusterSample,
+    PolicyInputs,
+    exceeds_threshold,
+    is_sampled_before,
 )
 from etcdmaint.defrag.scheduling.skipped_leader import skipped_until
-from etcdmaint.defrag.scheduling.withheld import Withheld
+from etcdmaint.defrag.scheduling.withheld import NoRunReason
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 
 
-def trigger(situation: Situation, status: EtcdDefragPolicyStatus) -> RunCause | Withheld | None:
+def trigger(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> RunCause | NoRunReason | None:
     """Return the cause of a run to create now, or why none is created, or None if no condition is met.
 
-    `status` is the one that this decision has built, and `situation.status` the stored one. A missing or
+    `status` is the one that this decision has built, and `inputs.status` the stored one. A missing or
     unhealthy sample triggers nothing. Otherwise NOSPACE is tried first, and then the thresholds.
     """
-    when = situation.policy.spec.when
+    when = inputs.policy.spec.when
     if when is None:
         return None
-    if not situation.samples:
-        return withheld.UNMEASURED if situation.unmeasured else withheld.UNDECIDED
-    if not situation.samples[-1].healthy:
-        is_lasting = len(situation.samples) > 1 and not situation.samples[-2].healthy
+    if not inputs.samples:
+        return withheld.UNMEASURED if inputs.measurement_overdue else withheld.UNDECIDED
+    if not inputs.samples[-1].healthy:
+        is_lasting = len(inputs.samples) > 1 and not inputs.samples[-2].healthy
         return withheld.UNHEALTHY if is_lasting else withheld.UNDECIDED
-    unfinished = situation.busy or any(not run.phase.is_terminal for run in situation.runs)
+    unfinished = inputs.cluster_has_unfinished_run or any(
+        not run.phase.is_terminal for run in inputs.runs
+    )
     last_end = status.last_run.completed_at if status.last_run else None
     # Sizes from before the last run, any defragmentation or the end of a pause are outdated.
     samples = [
         sample
-        for sample in situation.samples
-        if not (was_before(sample, last_end) or was_before(sample, situation.outdated_at))
+        for sample in inputs.samples
+        if not (
+            is_sampled_before(sample, last_end)
+            or is_sampled_before(sample, inputs.ignore_samples_before)
+        )
     ]
     if when.no_space and samples and samples[-1].no_space:
-        may_begin = not unfinished or _passes_paused_runs(situation, status)
+        may_begin = not unfinished or _passes_paused_runs(inputs, status)
         return RunCause.NO_SPACE if may_begin else withheld.OTHER_RUN
     if len(samples) < 2:
         return withheld.UNDECIDED
-    outcome = _trigger_by_threshold(situation, status, when, samples)
+    outcome = _trigger_by_threshold(inputs, status, when, samples)
     # Paused runs count here: a new run for a threshold would undo the pause at once.
     return withheld.OTHER_RUN if unfinished and isinstance(outcome, RunCause) else outcome
 
 
 def _trigger_by_threshold(
-    situation: Situation, status: EtcdDefragPolicyStatus, when: WhenSpec, samples: Sequence[Sample]
-) -> RunCause | Withheld | None:
+    inputs: PolicyInputs,
+    status: EtcdDefragPolicyStatus,
+    when: WhenSpec,
+    samples: Sequence[ClusterSample],
+) -> RunCause | NoRunReason | None:
     """Return the threshold that one member exceeds in all samples, if that member may trigger a run now.
 
     If each such member must wait, return the wait that ends first.
     """
-    waits: list[list[Withheld]] = []
+    waits: list[list[NoRunReason]] = []
     for cause in THRESHOLD_CAUSES:
-        rule = _rule_for(situation, cause)
+        rule = _rule_for(inputs, cause)
         exceeding_ids = [
             {member.member_id for member in sample.members if _exceeds(when, cause, rule, member)}
             for sample in samples
         ]
         for member in samples[-1].members:
             if all(member.member_id in each for each in exceeding_ids):
-                if not (waits_of_member := member_waits(situation, status, member)):
+                if not (waits_of_member := member_waits(inputs, status, member)):
                     return cause
                 waits.append(waits_of_member)
     if waits:
@@ -89,7 +97,7 @@ def _trigger_by_threshold(
     # Report a threshold that is exceeded, although a run would skip the member for `minReclaim`.
     for cause in THRESHOLD_CAUSES:
         if all(
-            any(_exceeds(when, cause, Rule(all=True), each) for each in sample.members)
+            any(_exceeds(when, cause, DefragRule(all=True), each) for each in sample.members)
             for sample in samples
         ):
             return withheld.LITTLE_TO_RECLAIM[cause]
@@ -97,46 +105,47 @@ def _trigger_by_threshold(
 
 
 def member_waits(
-    situation: Situation, status: EtcdDefragPolicyStatus, member: ConnectionMember
-) -> list[Withheld]:
+    inputs: PolicyInputs, status: EtcdDefragPolicyStatus, member: ConnectionMember
+) -> list[NoRunReason]:
     """Return the waits that keep a member from triggering a run by a threshold.
 
     They follow its last defragmentation, a skip as the leader, or runs that found nothing to do.
     """
-    when = situation.policy.spec.when
+    when = inputs.policy.spec.when
     interval = timedelta(seconds=when.min_interval_seconds if when else 0)
     waits = [
-        withheld.resting(each.defragmented_at + interval)
+        withheld.recently_defragmented(each.defragmented_at + interval)
         for each in status.members
-        if each.member_id == member.member_id
-        and abs(situation.now - each.defragmented_at) < interval
+        if each.member_id == member.member_id and abs(inputs.now - each.defragmented_at) < interval
     ]
-    if until := skipped_until(status, member, situation.now):
+    if until := skipped_until(status, member, inputs.now):
         waits.append(withheld.leader_skipped(until))
-    if wait := after_empty_runs(situation, status, member):
+    if wait := after_empty_runs(inputs, status, member):
         waits.append(wait)
     return waits
 
 
-def earliest_member_wait(situation: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
+def earliest_member_wait(
+    inputs: PolicyInputs, status: EtcdDefragPolicyStatus
+) -> NoRunReason | None:
     """Return the wait that ends first if the policy has a threshold and every voter must wait, else None."""
-    when = situation.policy.spec.when
-    if when is None or not situation.samples:
+    when = inputs.policy.spec.when
+    if when is None or not inputs.samples:
         return None
     if when.quota_usage_above is None and when.fragmentation_above is None:
         return None
-    voters = [each for each in situation.samples[-1].members if each.role is not MemberRole.LEARNER]
-    waits = [member_waits(situation, status, each) for each in voters]
+    voters = [each for each in inputs.samples[-1].members if each.role is not MemberRole.LEARNER]
+    waits = [member_waits(inputs, status, each) for each in voters]
     return _first_to_end(waits) if all(waits) else None
 
 
-def _first_to_end(waits: Sequence[Sequence[Withheld]]) -> Withheld | None:
+def _first_to_end(waits: Sequence[Sequence[NoRunReason]]) -> NoRunReason | None:
     """Return the wait that frees a member first. Of each member's list of waits, the longest counts."""
     longest = [max(waits_of_member, key=withheld.end_of) for waits_of_member in waits]
     return min(longest, key=withheld.end_of, default=None)
 
 
-def _passes_paused_runs(situation: Situation, status: EtcdDefragPolicyStatus) -> bool:
+def _passes_paused_runs(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> bool:
     """Return whether a run for NOSPACE may overtake the unfinished runs, because all are paused.
 
     A paused run that was itself created for NOSPACE is not replaced.
@@ -146,44 +155,40 @@ def _passes_paused_runs(situation: Situation, status: EtcdDefragPolicyStatus) ->
         RunCause.NO_SPACE,
         RunPhase.PENDING,
     )
-    return situation.only_paused and not is_for_no_space
+    return inputs.unfinished_runs_are_paused and not is_for_no_space
 
 
-def awaits_free_space(situation: Situation) -> bool:
+def awaits_free_space(inputs: PolicyInputs) -> bool:
     """Return the next `status.awaitsFreeSpace`: etcd had too much data for a run to disarm NOSPACE.
 
     It stays true after space was freed, until a run for NOSPACE is created or the alarm is gone.
     """
-    stored = bool(situation.status.awaits_free_space)
-    if (
-        situation.policy.spec.when is None
-        or not situation.samples
-        or not situation.samples[-1].healthy
-    ):
+    stored = bool(inputs.status.awaits_free_space)
+    if inputs.policy.spec.when is None or not inputs.samples or not inputs.samples[-1].healthy:
         return stored
-    if not situation.samples[-1].no_space:
+    if not inputs.samples[-1].no_space:
         return False
-    last_attempt = situation.attempt and (situation.attempt.run.cause, situation.attempt.result)
-    return not _would_disarm(situation) or (
+    last_attempt = inputs.attempt and (inputs.attempt.run.cause, inputs.attempt.result)
+    return not _would_disarm(inputs) or (
         stored and last_attempt != (RunCause.NO_SPACE, PolicyResult.CREATED)
     )
 
 
-def is_space_freed(situation: Situation, status: EtcdDefragPolicyStatus) -> bool:
+def is_space_freed(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> bool:
     """Return whether the last run lacked only free space, and a new run would now disarm NOSPACE."""
     complete = status.last_run is not None and status.last_run.phase is RunPhase.COMPLETE
     return (
         bool(status.awaits_free_space)
         and complete
-        and not situation.policy.dry_run
-        and _would_disarm(situation)
+        and not inputs.policy.dry_run
+        and _would_disarm(inputs)
     )
 
 
-def _would_disarm(situation: Situation) -> bool:
-    """Return whether a run would leave each file as small as `alarms.why_kept` asks, by the last sample."""
-    rule = _rule_for(situation, RunCause.NO_SPACE)
-    members = [each for each in situation.samples[-1].members if each.db_size]
+def _would_disarm(inputs: PolicyInputs) -> bool:
+    """Return whether a run would leave each file as small as `alarms.why_nospace_must_stay` asks, by the last sample."""
+    rule = _rule_for(inputs, RunCause.NO_SPACE)
+    members = [each for each in inputs.samples[-1].members if each.db_size]
     full_size = max((_sizes(each).db_size for each in members), default=0)
     for member in members:
         sizes = _sizes(member)
@@ -202,21 +207,21 @@ def _sizes(member: ConnectionMember) -> MemberSizes:
     )
 
 
-def _exceeds(when: WhenSpec, cause: RunCause, rule: Rule, member: ConnectionMember) -> bool:
+def _exceeds(when: WhenSpec, cause: RunCause, rule: DefragRule, member: ConnectionMember) -> bool:
     """Return whether a voter exceeds the threshold, and `rule` selects it, so that a run would help."""
     if member.role in (None, MemberRole.LEARNER) or member.db_size is None:
         return False
     sizes = _sizes(member)
-    return exceeds_share(when, cause, sizes) and evaluate(rule, sizes)[0]
+    return exceeds_threshold(when, cause, sizes) and evaluate(rule, sizes)[0]
 
 
-def _rule_for(situation: Situation, cause: RunCause) -> Rule:
+def _rule_for(inputs: PolicyInputs, cause: RunCause) -> DefragRule:
     """Return the rule of a run for this cause: the policy's, with the lower of the two thresholds.
 
     A run for NOSPACE selects files above 90 % of the quota, which would keep the alarm armed.
     """
-    when = situation.policy.spec.when
-    rule = Rule(**dict(situation.policy.spec.rule))
+    when = inputs.policy.spec.when
+    rule = DefragRule(**dict(inputs.policy.spec.rule))
     if when is None or rule.all:
         return rule
     if cause is RunCause.FRAGMENTATION:
@@ -227,9 +232,9 @@ def _rule_for(situation: Situation, cause: RunCause) -> Rule:
     return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
 
 
-def thresholds_of(situation: Situation, cause: RunCause) -> dict[str, str]:
+def thresholds_of(inputs: PolicyInputs, cause: RunCause) -> dict[str, str]:
     """Return the thresholds in the rule of a run for this cause, as fields of an EtcdDefrag's spec."""
-    rule = _rule_for(situation, cause)
+    rule = _rule_for(inputs, cause)
     thresholds = {
         "quotaUsageAbove": rule.quota_usage_above,
         "fragmentationAbove": rule.fragmentation_above,

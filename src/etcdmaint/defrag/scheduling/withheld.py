@@ -1,6 +1,6 @@
 """Words the reasons why an EtcdDefragPolicy creates no run, for the message of its condition Active.
 
-A rule that prevents a run returns a `Withheld`, and `explanation.py` chooses one for the message. Each change
+A rule that prevents a run returns a `NoRunReason`, and `explanation.py` chooses one for the message. Each change
 of the message is a write to etcd, so a text has absolute times, and no figure that a measurement changes.
 """
 
@@ -18,11 +18,11 @@ from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.vocabulary import RunCause
 from etcdmaint.defrag.cluster.view import PAUSED
 from etcdmaint.defrag.hold import HOLD_REASON
-from etcdmaint.defrag.scheduling.policy_record import OwnRun
+from etcdmaint.defrag.scheduling.policy_record import PolicyRun
 
 
 @dataclass(frozen=True, slots=True)
-class Withheld:
+class NoRunReason:
     """One reason why no run is created.
 
     `until` is its end, if a time ends it. With `binds_schedule`, it prevents scheduled runs too.
@@ -33,29 +33,33 @@ class Withheld:
     binds_schedule: bool = False
 
 
-UNDECIDED: Final = Withheld("")
+UNDECIDED: Final = NoRunReason("")
 """The next measurement, or the next minute, decides. That is not worth a write."""
-NO_SLOT: Final = Withheld(
+NO_SLOT: Final = NoRunReason(
     "A run is due, and waits for a place until other runs end: the operator is at --max-concurrent-runs.",
     binds_schedule=True,
 )
-UNMEASURED: Final = Withheld(
+UNMEASURED: Final = NoRunReason(
     "spec.when triggers no run until the operator measures this etcd again. The operator's log says why "
     "it does not."
 )
-UNHEALTHY: Final = Withheld("spec.when triggers no run until etcd is reachable and healthy again.")
-OTHER_RUN: Final = Withheld("A run is due, and waits until another EtcdDefrag for this etcd ends.")
+UNHEALTHY: Final = NoRunReason(
+    "spec.when triggers no run until etcd is reachable and healthy again."
+)
+OTHER_RUN: Final = NoRunReason(
+    "A run is due, and waits until another EtcdDefrag for this etcd ends."
+)
 LITTLE_TO_RECLAIM: Final = {
-    RunCause.QUOTA_USAGE: Withheld(
+    RunCause.QUOTA_USAGE: NoRunReason(
         "A member is above spec.when.quotaUsageAbove, but has too little to reclaim for "
         "spec.rule.minReclaim. A run follows when deletions or a compaction have freed more."
     ),
-    RunCause.FRAGMENTATION: Withheld(
+    RunCause.FRAGMENTATION: NoRunReason(
         "A member was above spec.when.fragmentationAbove, but had too little to reclaim for "
         "spec.rule.minReclaim. For a run at that size, lower that and set spec.rule.fragmentationAbove."
     ),
 }
-FIRST_DRY_RUN: Final = Withheld("The first dry run waits until the EtcdConnection is Healthy.")
+FIRST_DRY_RUN: Final = NoRunReason("The first dry run waits until the EtcdConnection is Healthy.")
 DRY_RUNS: Final = "The policy makes only dry runs, which change nothing."
 
 _LASTING_WAITS: Final = {
@@ -67,17 +71,17 @@ _LASTING_WAITS: Final = {
 """The waits of a run that the policy's message names, by reason. The others are short, or change often."""
 
 
-def end_of(reason: Withheld) -> datetime:
+def end_of(reason: NoRunReason) -> datetime:
     """Return the sort key that orders reasons by their ends. One without an end comes last."""
     return reason.until or datetime.max.replace(tzinfo=UTC)
 
 
-def moment(time: datetime) -> str:
+def format_utc(time: datetime) -> str:
     """Format a time for these messages."""
     return f"{time.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
-def suspension(policy: EtcdDefragPolicy) -> str:
+def suspension_message(policy: EtcdDefragPolicy) -> str:
     """Return the message of a suspended policy, which says how to resume it."""
     steps = []
     if policy.spec.suspend:
@@ -87,72 +91,72 @@ def suspension(policy: EtcdDefragPolicy) -> str:
     return f"No runs are made while the policy is suspended. To resume it, {' and '.join(steps)}."
 
 
-def under_way(run: OwnRun) -> Withheld:
+def run_under_way(run: PolicyRun) -> NoRunReason:
     """Return the reason for a run of the policy that has not ended."""
     conditions = EtcdDefragStatus.from_object(run.obj).conditions
     progress = find_condition(conditions, DefragCondition.PROGRESSING) or {}
     otherwise = "has not ended. Its status says what it does or waits for"
     state = _LASTING_WAITS.get(str(progress.get("reason")), otherwise)
-    return Withheld(f"EtcdDefrag {run.name} {state}.", binds_schedule=True)
+    return NoRunReason(f"EtcdDefrag {run.name} {state}.", binds_schedule=True)
 
 
-def resting(until: datetime) -> Withheld:
+def recently_defragmented(until: datetime) -> NoRunReason:
     """Return the reason for a member that the policy has defragmented a short time ago."""
     text = (
-        f"The policy rests until {moment(until)} (spec.when.minIntervalSeconds). Before that, a member that "
+        f"The policy rests until {format_utc(until)} (spec.when.minIntervalSeconds). Before that, a member that "
         "it has just defragmented triggers no run, unless etcd is full."
     )
-    return Withheld(text, until)
+    return NoRunReason(text, until)
 
 
-def leader_skipped(until: datetime) -> Withheld:
+def leader_skipped(until: datetime) -> NoRunReason:
     """Return the reason for a leader that the last run has skipped."""
     text = (
-        f"The leader triggers no run until {moment(until)}, unless its size changes much. The last run "
+        f"The leader triggers no run until {format_utc(until)}, unless its size changes much. The last run "
         "skipped it, because moving the leadership would delay the expiry of keys."
     )
-    return Withheld(text, until)
+    return NoRunReason(text, until)
 
 
-def found_nothing(until: datetime) -> Withheld:
+def found_nothing(until: datetime) -> NoRunReason:
     """Return the reason after several runs in a row have found nothing to defragment."""
     text = (
-        f"The last runs found nothing to do. spec.when triggers no other until {moment(until)}, unless a "
+        f"The last runs found nothing to do. spec.when triggers no other until {format_utc(until)}, unless a "
         "file grows much or etcd is full."
     )
-    return Withheld(text, until)
+    return NoRunReason(text, until)
 
 
-def backing_off(status: EtcdDefragPolicyStatus, until: datetime) -> Withheld:
+def backing_off(status: EtcdDefragPolicyStatus, until: datetime) -> NoRunReason:
     """Return the reason after runs that failed or did not help."""
     runs = "run" if status.failures == 1 else f"{status.failures} runs"
     text = (
-        f"No run is made until {moment(until)}, because the last {runs} failed or did not help. "
+        f"No run is made until {format_utc(until)}, because the last {runs} failed or did not help. "
         "A change of the spec ends this wait."
     )
-    return Withheld(text, until, binds_schedule=True)
+    return NoRunReason(text, until, binds_schedule=True)
 
 
-def missed(tick: datetime) -> Withheld:
+def missed(tick: datetime) -> NoRunReason:
     """Return the reason for a scheduled run that has missed its starting deadline."""
-    return Withheld(
-        f"The run of {moment(tick)} was missed: it could not be made within spec.startingDeadlineSeconds."
+    return NoRunReason(
+        f"The run of {format_utc(tick)} was missed: it could not be made within spec.startingDeadlineSeconds."
     )
 
 
 def message(
-    policy: EtcdDefragPolicy, status: EtcdDefragPolicyStatus, reason: Withheld | None
+    policy: EtcdDefragPolicy, status: EtcdDefragPolicyStatus, reason: NoRunReason | None
 ) -> str:
     """Return why there is no run now, and what triggers the next one. Without a `reason`, none is due."""
     due = status.next_schedule_time
     sentences = [DRY_RUNS] if policy.dry_run else []
     if reason is None or reason is UNDECIDED:
-        triggers = [f"at {moment(due)}"] if due else []
+        triggers = [f"at {format_utc(due)}"] if due else []
         if policy.spec.when is not None:
             triggers.append("when spec.when is met and there is enough to reclaim")
         sentences.append(f"No run is due. The next is made {', or '.join(triggers)}.")
     else:
         sentences.append(reason.text)
         if due and not reason.binds_schedule:
-            sentences.append(f"The next scheduled run is at {moment(due)}.")
+            sentences.append(f"The next scheduled run is at {format_utc(due)}.")
     return " ".join(sentences)

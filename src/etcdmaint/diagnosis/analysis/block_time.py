@@ -5,9 +5,9 @@ Every step that announces a block, and every rule that weighs one, asks here.
 
 from __future__ import annotations
 
-from etcdmaint.defrag.checks.quota import read_fits
-from etcdmaint.defrag.cluster.inputs import MemberInputs
-from etcdmaint.defrag.duration.turn_limit import predict, unread
+from etcdmaint.defrag.checks.quota import has_room_for_cache_warmup
+from etcdmaint.defrag.cluster.inputs import QuotaCheckInputs
+from etcdmaint.defrag.duration.turn_limit import as_if_cache_were_cold, predict
 from etcdmaint.defrag.rule import MemberSizes, effective_quota
 from etcdmaint.diagnosis.facts import Facts
 from etcdmaint.diagnosis.summary import MemberReport
@@ -20,6 +20,6 @@ def blocked_seconds(facts: Facts, member: MemberReport, in_use: int) -> float:
     """
     sizes = MemberSizes(member.db_size or 0, in_use, effective_quota(member.quota or 0))
     # A member without room to read its file into memory first does that reading while it is blocked.
-    reads_first = read_fits(MemberInputs(name=member.name, sizes=sizes))
-    turns = facts.turns if reads_first else unread(facts.turns)
+    reads_first = has_room_for_cache_warmup(QuotaCheckInputs(name=member.name, sizes=sizes))
+    turns = facts.turns if reads_first else as_if_cache_were_cold(facts.turns)
     return predict(member.member_id, in_use, (), turns).seconds

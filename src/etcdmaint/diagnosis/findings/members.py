@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.diagnosis.analysis.snapshots import steps_to_end_snapshot
 from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.findings.fragmentation import (
@@ -240,7 +240,7 @@ def _after_return(facts: Facts) -> Step | None:
     if not names:
         return None
     others = ". Change --member to --accept-down for each that is still down" * (len(names) > 1)
-    call = advised_run(facts, Verb.DEFRAG, Rule(all=True, members=names), accept_down=False)
+    call = advised_run(facts, Verb.DEFRAG, DefragRule(all=True, members=names), accept_down=False)
     return Step(
         "If a member has missed the rescue, its old file can make etcd read-only again. "
         f"Only then, run this directly after its start{others}:",

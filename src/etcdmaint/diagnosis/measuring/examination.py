@@ -295,7 +295,7 @@ class Examination:
                 tickets = await read_tickets(client, timeout=self.counting_seconds)
                 # `facts.held`: quota protection is on hold, and leaves the rescue to a person. `tickets.held`
                 # is something else: a client has the lock now.
-                facts = replace(facts, held=tickets.left_to_a_person and not tickets.held)
+                facts = replace(facts, held=tickets.hold_is_recorded and not tickets.held)
                 if tickets.held:
                     return replace(facts, ticket_held=True, rescuing=_TICKET_HELD)
         # Only quota protection writes tickets, and a busy etcd may not answer that read.

@@ -11,12 +11,12 @@ import asyncio
 from dataclasses import replace
 
 from etcdmaint.api.vocabulary import LOCK_KEY
-from etcdmaint.defrag.checks.checklist import HEALTH
+from etcdmaint.defrag.checks.checklist import HEALTH_CHECKS
 from etcdmaint.defrag.checks.context import CheckContext
 from etcdmaint.defrag.cluster.view import ClusterView, Connect
-from etcdmaint.defrag.duration.turn_limit import RESERVE
+from etcdmaint.defrag.duration.turn_limit import DURATION_SAFETY_FACTOR
 from etcdmaint.defrag.locking.run_lock import RunLock
-from etcdmaint.defrag.member.turns import Turns
+from etcdmaint.defrag.member.turns import TurnHistory
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import (
@@ -43,7 +43,7 @@ async def compare_hashes(
     async with ClusterView(deps, record, None, connect) as view, TaskGroup() as group:
         lock = RunLock(deps, record, view, break_lock=False)
         hasher = _Hasher(lock)
-        keeper = group.create_task(lock.keep())
+        keeper = group.create_task(lock.keep_alive())
         try:
             return await hasher.compare()
         except MembersDiffer as error:
@@ -74,13 +74,13 @@ class _Hasher:
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
         self._deps = lock.deps
-        self._view = lock.view
+        self._view = lock.cluster_view
         self.in_flight = False
         """Whether a member may still be computing: the lock is then left to expire."""
 
     async def compare(self) -> Comparison:
         """Take the lock, and compare the voters, the leader last. A difference must be seen twice."""
-        observation = await CheckContext(self._lock).require(HEALTH)
+        observation = await CheckContext(self._lock).require(HEALTH_CHECKS)
         if len(observation.voters) == 1:
             return Comparison(unchecked="there is one voter, and no other to compare it with")
         voters = sorted((m.id for m in observation.voters), key=lambda i: i == observation.leader)
@@ -102,16 +102,16 @@ class _Hasher:
         status = observation.status(member_id)
         size = status.db_size_in_use if status else 0
         full = observation.is_full
-        expected, budget = await Turns(self._lock).estimate(member_id, size, full=full)
-        # `budget` is how long a member may be blocked. It must be 1.5 times (`RESERVE`) the expected time.
-        if budget.seconds is not None and RESERVE * expected > budget.seconds:
+        expected, budget = await TurnHistory(self._lock).estimate(member_id, size, full=full)
+        # `budget` is how long a member may be blocked. It must be 1.5 times (`DURATION_SAFETY_FACTOR`) the expected time.
+        if budget.seconds is not None and DURATION_SAFETY_FACTOR * expected > budget.seconds:
             raise ClusterNotHealthy(
                 "TurnTooLong",
-                f"{observation.name(member_id)} may need {rough_duration(RESERVE * expected)} for its "
+                f"{observation.name(member_id)} may need {rough_duration(DURATION_SAFETY_FACTOR * expected)} for its "
                 f"checksum, and {budget.source} allows {rough_duration(budget.seconds)}; "
                 f"{self._view.target.setting_names.max_turn} sets another limit",
             )
-        return self._view.allow(member_id, size, expected)
+        return self._view.allot_turn_timeout(member_id, size, expected)
 
     async def _compare_once(self, timeouts: dict[int, float]) -> Comparison:
         """Ask each member for its checksum at the revision that the first one has, and judge the results."""
@@ -136,10 +136,10 @@ class _Hasher:
         """Pass the health check; the member that was asked last may have to catch up first."""
         clock = self._deps.clock
         timing = self._deps.timing
-        deadline = clock.monotonic() + timing.answer_limit
+        deadline = clock.monotonic() + timing.size_read_limit
         while not self._deps.stop.is_set():
             try:
-                return await CheckContext(self._lock).require(HEALTH)
+                return await CheckContext(self._lock).require(HEALTH_CHECKS)
             except ClusterNotHealthy as error:
                 if isinstance(error, MembersDiffer) or clock.monotonic() >= deadline:
                     raise

@@ -11,11 +11,13 @@ from enum import StrEnum
 from fractions import Fraction
 
 from etcdmaint.api.brake import BrakeScope
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 
-ADVISED_DEFRAG_RULE = Rule(quota_usage_above=NEARLY_FULL_SHARE, fragmentation_above=Fraction(1, 2))
+ADVISED_DEFRAG_RULE = DefragRule(
+    quota_usage_above=NEARLY_FULL_SHARE, fragmentation_above=Fraction(1, 2)
+)
 """The members whose defragmentation is advised."""
 
 
@@ -51,7 +53,7 @@ class AdvisedCall:
     """
 
     verb: Verb
-    rule: Rule | None = None
+    rule: DefragRule | None = None
     accept_down: tuple[str, ...] = ()
     unsafe_versions: str = ""
     leader_may_stay: bool = False
@@ -72,7 +74,7 @@ class AdvisedCall:
     @property
     def run_flags(self) -> list[str]:
         """These options as flags of `defrag` and `rescue`."""
-        rule = self.rule or Rule()
+        rule = self.rule or DefragRule()
         flags = ["--without-alarm", "--keep=5s"] * self.without_alarm
         flags += ["--move-leader=auto"] * self.leader_may_stay
         if brake := self.brake:

@@ -31,7 +31,7 @@ from etcdmaint.diagnosis.remedies.deletion import why_nospace_blocks_deletion
 from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps, is_disposable, prefix_in_etcd
 from etcdmaint.etcd.raft_log import WAL_SEGMENT_BYTES
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
-from etcdmaint.host.installer import EtcdInstaller, Server
+from etcdmaint.host.installer import EtcdInstaller, EtcdParentService
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import OLD
 
@@ -164,10 +164,10 @@ def _raise_quota(space: SpaceAnalysis, installer: EtcdInstaller, size: int) -> I
     """Yield the steps that set the quota to `size`, restart each server, and rescue etcd if need be."""
     facts = space.facts
     yield from _free_disk(space, size)
-    command = installer.command_for(size)
+    command = installer.set_quota_command(size)
     yield Step(
         f"Raise the quota to {format_size(size)}, which loses nothing. For {installer.name}, "
-        f"{installer.words_for(size)}{':' if command else '.'}",
+        f"{installer.describe_setting_quota(size)}{':' if command else '.'}",
         command,
         raises_quota=True,
         effect=Effect.RAISES_QUOTA,
@@ -186,7 +186,7 @@ def _raise_quota(space: SpaceAnalysis, installer: EtcdInstaller, size: int) -> I
     yield _rescue_if_armed(replace(facts, raised_quota=size))
 
 
-def _start_with_room(space: SpaceAnalysis, name: str, server: Server) -> Iterator[Step]:
+def _start_with_room(space: SpaceAnalysis, name: str, server: EtcdParentService) -> Iterator[Step]:
     """Yield the steps for a file that has both the alarm and room.
 
     That happens when only this server's quota has been raised so far.
@@ -243,7 +243,7 @@ def _remove_cause(space: SpaceAnalysis, raised: Facts, cause: SpaceCause) -> Ite
 
 
 def _keep_quota(
-    space: SpaceAnalysis, cause: SpaceCause, installer: EtcdInstaller, server: Server
+    space: SpaceAnalysis, cause: SpaceCause, installer: EtcdInstaller, server: EtcdParentService
 ) -> Iterator[Step]:
     """Yield the alternative to a larger quota: stop the server, run its etcd alone, and make room in that.
 
@@ -268,7 +268,7 @@ def _keep_quota(
         shlex.join(("etcd", f"--config-file={server.etcd_config}")),
         effect=Effect.RESTORES_MEMBER,
     )
-    if server.leaves_etcd:
+    if server.etcd_survives_stop:
         yield Step("Skip this where etcd's Pod still runs: it outlives the server.", role=Role.NOTE)
     yield from _make_room(space)
     yield Step(f"End that etcd with Ctrl-C, and start {installer.name}{where}:", server.start)

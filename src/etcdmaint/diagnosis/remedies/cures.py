@@ -285,8 +285,8 @@ def _setting_quota(facts: Facts, text: str, size: int, role: Role) -> Step:
     command = ""
     # Where a member restarts by itself, the step's own words suffice.
     if (installer := facts.installer) and installer.restart:
-        command = installer.command_for(size)
-        text += f" For {installer.name}, {installer.words_for(size)}{':' if command else '.'}"
+        command = installer.set_quota_command(size)
+        text += f" For {installer.name}, {installer.describe_setting_quota(size)}{':' if command else '.'}"
     return Step(text, command, raises_quota=True, role=role, effect=effect, gain=gain)
 
 

@@ -4,7 +4,7 @@
 whole time again, so keys that would have expired, such as Events, pile up. `sparing_leases` changes the advice
 where the quota has no room for that.
 
-A `Rule` selects the members to defragment, by their sizes or names. The *due* members are those that should
+A `DefragRule` selects the members to defragment, by their sizes or names. The *due* members are those that should
 shrink. `facts.pace` has the growth rates, and `kept`, the seconds of old revisions (*history*) that etcd keeps.
 """
 
@@ -16,8 +16,8 @@ from dataclasses import replace
 
 from etcdmaint.defrag.checks import quota
 from etcdmaint.defrag.checks.result import RunCheckResult, Verdict
-from etcdmaint.defrag.cluster.inputs import MemberInputs, TransferInputs
-from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
+from etcdmaint.defrag.cluster.inputs import QuotaCheckInputs, TransferInputs
+from etcdmaint.defrag.rule import DefragRule, MemberSizes, effective_quota, evaluate
 from etcdmaint.diagnosis.analysis.block_time import blocked_seconds
 from etcdmaint.diagnosis.facts import Facts, Role, Step
 from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
@@ -29,7 +29,7 @@ from etcdmaint.health.versions import refused_releases
 
 
 def advised_run(
-    facts: Facts, verb: Verb, rule: Rule | None = None, *, accept_down: bool = True
+    facts: Facts, verb: Verb, rule: DefragRule | None = None, *, accept_down: bool = True
 ) -> AdvisedCall:
     """Return a call of `defrag` or `rescue` that accepts the members' releases, even unsafe ones.
 
@@ -39,13 +39,13 @@ def advised_run(
     return AdvisedCall(verb, rule, facts.down if accept_down else (), ",".join(releases))
 
 
-def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
+def due_rule(due: Collection[MemberReport], freed: int = 0) -> DefragRule | None:
     """Return the narrowest rule that selects all `due` members, after a compaction has `freed` so many bytes.
 
     None stands for the default rule of `defrag`.
     """
 
-    def selects(rule: Rule, member: MemberReport) -> bool:
+    def selects(rule: DefragRule, member: MemberReport) -> bool:
         in_use = member.db_size_in_use or 0
         # Old revisions may share their pages with live ones, and bbolt keeps a page that is a quarter full.
         # So if 900 of 1,000 MB are freed, up to 400 MB may stay in use.
@@ -54,9 +54,9 @@ def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
         return evaluate(rule, sizes)[0]
 
     for rule in (None, ADVISED_DEFRAG_RULE):
-        if all(selects(rule or Rule(), each) for each in due):
+        if all(selects(rule or DefragRule(), each) for each in due):
             return rule
-    return Rule(all=True)
+    return DefragRule(all=True)
 
 
 def learners_of(facts: Facts) -> list[MemberReport]:
@@ -86,7 +86,10 @@ def shrink_learners(
             other = facts.step(
                 f"Or, if {name} {how}. Only after that:",
                 advised_run(
-                    facts, Verb.DEFRAG, Rule(all=True, members=frozenset([name])), accept_down=False
+                    facts,
+                    Verb.DEFRAG,
+                    DefragRule(all=True, members=frozenset([name])),
+                    accept_down=False,
                 ),
                 Role.ALTERNATIVE,
             )
@@ -125,7 +128,7 @@ def sparing_leases(
         "place can lose the short leases that clients keep alive. Raise the quota to make room for a transfer.",
         role=Role.WARNING if followers else step.role,
     )
-    call = replace(step.call, rule=Rule(all=True, members=followers))
+    call = replace(step.call, rule=DefragRule(all=True, members=followers))
     return [why, _with_call(facts, step, call)] if followers else [why]
 
 
@@ -156,11 +159,15 @@ def _transfer_decision(facts: Facts, leader: MemberReport, freed: int) -> RunChe
     transfer = TransferInputs(
         # A person does not repeat a transfer as a schedule does.
         leases=facts.lease_sample and replace(facts.lease_sample, seconds_since_transfer=None),
-        file_full_in=facts.full_in if is_fragmented and facts.full_in is not None else math.inf,
+        seconds_until_file_full=facts.full_in
+        if is_fragmented and facts.full_in is not None
+        else math.inf,
         may_stay=True,
-        history=coming_history,
-        blocked=blocked_seconds(facts, leader, in_use),
+        bytes_until_next_compaction=coming_history,
+        blocked_seconds=blocked_seconds(facts, leader, in_use),
     )
     rate = facts.bytes_per_second
-    inputs = MemberInputs(name=leader.name, sizes=sizes, of_policy=True, write_rate=rate)
+    inputs = QuotaCheckInputs(
+        name=leader.name, sizes=sizes, created_by_policy=True, written_bytes_per_second=rate
+    )
     return quota.check_leader(inputs, transfer)

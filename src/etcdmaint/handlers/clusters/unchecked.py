@@ -9,7 +9,7 @@ from __future__ import annotations
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.defrag.checks.unchecked import PROBES_UNKNOWN, unchecked
+from etcdmaint.defrag.checks.unchecked import PROBES_UNKNOWN, notes_on_skipped_checks
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.kube.client import Json
@@ -24,7 +24,7 @@ def describe_unchecked(target: Target, observation: ClusterStatus, *, probes_unk
         if observation.status(member.id) and member.id not in target.access.memory.metrics_endpoints
     ]
     lacks_limit = probes_unknown and target.max_turn is None
-    found = unchecked(target, observation, blind, lacks_limit=lacks_limit)
+    found = notes_on_skipped_checks(target, observation, blind, lacks_limit=lacks_limit)
     return " ".join(f"{note.text}." for note in found)
 
 

@@ -4,7 +4,7 @@ A *run* defragments the members of one etcd cluster, one at a time. An EtcdDefra
 
 1. kopf's event reaches `DefragController.on_update`, through `watch_kind` in `runtime/controller.py`.
 2. The loop in that file calls `DefragController.reconcile`, which adds the finalizer and calls `_execute`.
-3. `_execute` has `_build_sweep` build a `Sweep`, and calls `Sweep.run` in `defrag/runner.py`. That does the
+3. `_execute` has `_build_sweep` build a `Runner`, and calls `Runner.run` in `defrag/runner.py`. That does the
    work
    in etcd. It finds the cluster and writes the status through `DefragEnvironment`.
 
@@ -32,9 +32,9 @@ from etcdmaint.api.metadata import waits_for_writes
 from etcdmaint.api.objects import ClusterKey, nested_mapping
 from etcdmaint.api.vocabulary import ClusterKind, EventSeverity, RunPhase
 from etcdmaint.defrag.record import RunGone
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import RunDependencies, RunRequest
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.errors import (
     ClusterNotFound,
     ClusterNotReady,
@@ -231,7 +231,7 @@ class DefragController(Controller[SharedObject]):
         return deferral is not None
 
     async def _execute(self, tracked: Tracked) -> None:
-        """Start or resume the run with `Sweep.run`, and return when it finishes or stops on request."""
+        """Start or resume the run with `Runner.run`, and return when it finishes or stops on request."""
         run = self._active_runs[tracked.ref.uid] = _ActiveRun()
         if tracked.deleting or self._draining or not self.knows(tracked.ref.uid):
             run.stop.set()
@@ -262,22 +262,22 @@ class DefragController(Controller[SharedObject]):
         defrag: EtcdDefrag,
         environment: DefragEnvironment,
         stop: asyncio.Event,
-    ) -> Sweep:
-        """Build the `Sweep` that does what this EtcdDefrag asks for."""
+    ) -> Runner:
+        """Build the `Runner` that does what this EtcdDefrag asks for."""
         operator = self._deps
         spec = defrag.spec
         cluster = environment.cluster_ref
         request = RunRequest(
             name=str(tracked.ref),
             uid=tracked.ref.uid,
-            rule=Rule(**dict(spec.rule)),
+            rule=DefragRule(**dict(spec.rule)),
             leader_transfer=spec.leader_transfer,
             max_turn=spec.max_turn,
             dry_run=defrag.dry_run,
             allow_unsafe_version=defrag.allow_unsafe_version,
             created=defrag.created.isoformat(),
             cluster_ref=f"{tracked.ref.namespace}/{cluster.kind}/{cluster.name}",
-            age=operator.api.age(tracked.obj),
+            age_seconds=operator.api.age(tracked.obj),
             unattended=True,
             # A policy's run waits while the writes during a defragmentation may fill etcd.
             waits_for_room=bool(controller_of(tracked.obj)),
@@ -295,15 +295,17 @@ class DefragController(Controller[SharedObject]):
             timing=operator.timing,
             instrumentation=operator.instrumentation,
             count_reclaimed=partial(count_reclaimed, key),
-            holds_burst=partial(self.holds_burst, key),
+            is_in_write_burst=partial(self.holds_burst, key),
             # While the process lacks CPU time, the start of a run waits for the rescue of a full etcd.
             yields_to_rescue=lambda: start_job.delay(key) > 0,
-            waits_for_writes=lambda: waits_for_writes(tracked.obj["metadata"].get("annotations")),
+            may_wait_for_fewer_writes=lambda: waits_for_writes(
+                tracked.obj["metadata"].get("annotations")
+            ),
             sample_copy=sample_copy,
-            read_entry=read_entry,
-            tell_connection=partial(self.tell_connection, key) if has_connection else None,
+            read_raft_entry_bytes=read_entry,
+            report_probes_unknown=partial(self.tell_connection, key) if has_connection else None,
         )
-        return Sweep(deps, queue=operator.queue, observer=operator.observer)
+        return Runner(deps, queue=operator.queue, observer=operator.observer)
 
     async def _member_ids(self, tracked: Tracked, environment: DefragEnvironment) -> dict[str, int]:
         """Return the members' IDs by name, for status rows that were written through the older CRD.

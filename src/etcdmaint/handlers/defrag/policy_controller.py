@@ -36,7 +36,12 @@ from etcdmaint.api.metadata import allowed_unsafe_version, generation_of
 from etcdmaint.api.objects import ClusterKey, nested_mapping
 from etcdmaint.api.vocabulary import EventSeverity, PolicyCondition, PolicyResult
 from etcdmaint.defrag.scheduling.decision import decide
-from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, Sample, Situation
+from etcdmaint.defrag.scheduling.policy_record import (
+    ClusterSample,
+    NewRun,
+    PolicyInputs,
+    RunAttempt,
+)
 from etcdmaint.errors import ClusterNotReady, InvalidInput, SpaceExceeded
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.defrag.policy_index import PolicyIndex
@@ -83,7 +88,7 @@ _UNANSWERED: Final = (
 class PolicyState(SharedObject):
     """Holds what is remembered of one EtcdDefragPolicy between two decisions."""
 
-    samples: tuple[Sample, ...] = ()
+    samples: tuple[ClusterSample, ...] = ()
     """The last two measurements of the cluster, the newest at the end."""
     sampled: float = field(default=0.0, kw_only=True)
     """When the last sample was taken, or the spec of the cluster's object last changed. Monotonic."""
@@ -96,11 +101,11 @@ class PolicyState(SharedObject):
     since: float = 0.0
     """When the spec of `since_generation` was first seen."""
     since_generation: int = -1
-    unwritten: tuple[int, NewRun, Attempt | None] | None = None
+    unwritten: tuple[int, NewRun, RunAttempt | None] | None = None
     """The last create, until the status records it: the generation, the run, and the outcome if known."""
     waits: datetime | None = None
     """Since when a due run has waited for one of the operator's slots for concurrent runs."""
-    told: Attempt | None = None
+    told: RunAttempt | None = None
     """The last outcome that was reported, so that its Event is not repeated."""
     deleted: set[str] = field(default_factory=set)
     """The UIDs of runs whose deletion was asked for."""
@@ -250,7 +255,7 @@ class PolicyController(Controller[PolicyState]):
         if found.cluster_id is not None:
             self._cluster_ids[cluster.key] = found.cluster_id
         no_space = found.healthy.reason == SpaceExceeded.reason
-        sample = Sample(
+        sample = ClusterSample(
             taken_at=self._deps.clock.now(),
             healthy=no_space or found.healthy.status is True,
             no_space=no_space or AlarmKind.NOSPACE in found.alarms,
@@ -401,11 +406,13 @@ class PolicyController(Controller[PolicyState]):
         while True:
             self._claims.pop(state.ref.uid, None)
             decision = decide(self._situation(state, policy, refusal, attempt))
-            if decision.run is not None:
+            if decision.run_to_create is not None:
                 # Claim the cluster before any await: the same measurement wakes its other policies too.
                 self._claims[state.ref.uid] = self._cluster_of(state.obj)
             # `decision.waits` is None unless a due run waits for a slot. Keep the earliest start of that wait.
-            state.waits = decision.waits and min(state.waits or decision.waits, decision.waits)
+            state.waits = decision.waiting_for_slot_since and min(
+                state.waits or decision.waiting_for_slot_since, decision.waiting_for_slot_since
+            )
             deleted_runs = [
                 run for run in self._runs.own.get(state.ref.uid, {}) if not self._defrags.knows(run)
             ]
@@ -415,13 +422,13 @@ class PolicyController(Controller[PolicyState]):
             self._runs.forget(state.ref.uid, deleted_runs)
             state.deleted.intersection_update(self._runs.own.get(state.ref.uid, ()))
             # `told` is the attempt to create a run that is now to be reported.
-            if decision.told is not None:
-                self._report_attempt(state, decision.told)
-            if decision.run is None:
+            if decision.attempt_to_report is not None:
+                self._report_attempt(state, decision.attempt_to_report)
+            if decision.run_to_create is None:
                 # Delete last, so that a webhook that is down cannot block the creation of the next run.
-                for run in decision.expired:
+                for run in decision.expired_runs:
                     await self._delete(state, run.obj)
-                for run in decision.withdrawn:
+                for run in decision.withdrawn_runs:
                     if await self._delete(state, run.obj):
                         why = "is suspended" if policy.suspended else "makes only dry runs"
                         message = (
@@ -430,20 +437,20 @@ class PolicyController(Controller[PolicyState]):
                         self._deps.events.post(
                             state.ref, EventSeverity.NORMAL, "WithdrewRun", message
                         )
-                return decision.pause
+                return decision.seconds_until_next_decision
             refusal = await self._check_crd(state)
             if generation_of(state.obj) != state.generation:
                 return 0.0  # edited meanwhile, and a run must not mix two specs
             if refusal is None:
-                attempt = await self._create_run(state, policy, decision.run)
+                attempt = await self._create_run(state, policy, decision.run_to_create)
 
     def _situation(
         self,
         state: PolicyState,
         policy: EtcdDefragPolicy,
         refusal: Condition | None,
-        attempt: Attempt | None,
-    ) -> Situation:
+        attempt: RunAttempt | None,
+    ) -> PolicyInputs:
         """Collect what `decide` must know about the policy, its runs, its cluster and the free slots."""
         now = self._deps.api.server_now()
         key = self._cluster_of(state.obj)
@@ -465,7 +472,7 @@ class PolicyController(Controller[PolicyState]):
         }
         is_full = bool(state.samples) and state.samples[-1].no_space
         sample_age = self._deps.clock.monotonic() - max(state.sampled, state.since)
-        return Situation(
+        return PolicyInputs(
             policy=policy,
             generation=state.generation,
             status=EtcdDefragPolicyStatus.from_object(state.obj),
@@ -477,16 +484,17 @@ class PolicyController(Controller[PolicyState]):
             ),
             # Samples can be old, because a cluster that is gone or cannot be found is no longer measured.
             samples=state.samples if _is_fresh(state.samples, self._deps.clock.now()) else (),
-            busy=bool(unfinished),
-            only_paused=unfinished <= self._runs.paused and not self._has_working_run(state),
-            room=self._deps.queue.has_room(state.ref.namespace, ahead, full=is_full),
+            cluster_has_unfinished_run=bool(unfinished),
+            unfinished_runs_are_paused=unfinished <= self._runs.paused
+            and not self._has_working_run(state),
+            has_free_slot=self._deps.queue.has_room(state.ref.namespace, ahead, full=is_full),
             refusal=refusal,
             attempt=attempt,
             cluster_fault=self._cluster_fault(key),
-            hint=state.hint,
+            compaction_hint=state.hint,
             connection_healthy=self._is_healthy_connection(key),
-            unmeasured=sample_age >= _MAX_SAMPLE_AGE.total_seconds(),
-            outdated_at=state.outdated_at,
+            measurement_overdue=sample_age >= _MAX_SAMPLE_AGE.total_seconds(),
+            ignore_samples_before=state.outdated_at,
         )
 
     async def _check_crd(self, state: PolicyState) -> Condition | None:
@@ -504,7 +512,7 @@ class PolicyController(Controller[PolicyState]):
 
     async def _resume_unrecorded_attempt(
         self, state: PolicyState, policy: EtcdDefragPolicy
-    ) -> Attempt | None:
+    ) -> RunAttempt | None:
         """Return the outcome of the last create if the status does not record it yet.
 
         A create that got no answer is repeated, unless the spec has changed, the policy is suspended, or the
@@ -516,7 +524,7 @@ class PolicyController(Controller[PolicyState]):
         if generation == state.generation and not policy.suspended:
             if attempt is None and self._was_created_and_deleted(state, run):
                 message = f"Created EtcdDefrag {run.name} ({run.cause})."
-                attempt = Attempt(run, PolicyResult.CREATED, message)
+                attempt = RunAttempt(run, PolicyResult.CREATED, message)
             if attempt is not None:
                 if not _is_recorded(state, run):
                     return attempt
@@ -542,7 +550,7 @@ class PolicyController(Controller[PolicyState]):
 
     async def _create_run(
         self, state: PolicyState, policy: EtcdDefragPolicy, run: NewRun
-    ) -> Attempt:
+    ) -> RunAttempt:
         """Create the run, unless the policy has changed. After a KubeError, the caller must try again."""
         self._claims[state.ref.uid] = self._cluster_of(state.obj)
         # Read the policy anew. The watch may have dropped fields of the newer CRD, above all `dryRun`.
@@ -634,7 +642,7 @@ class PolicyController(Controller[PolicyState]):
         for reason, count in reasons.items():
             metrics.POLICIES.show(count, reason)
 
-    def _report_attempt(self, state: PolicyState, attempt: Attempt) -> None:
+    def _report_attempt(self, state: PolicyState, attempt: RunAttempt) -> None:
         """Count an outcome in the metrics, and post its Event.
 
         A condition that stays true is judged at every measurement. So a repeated outcome gets no Event, and is
@@ -675,7 +683,7 @@ def _uncounted_runs(state: PolicyState) -> set[str]:
     return names | {state.unwritten[1].name} if state.unwritten else names
 
 
-def _is_fresh(samples: Sequence[Sample], now: datetime) -> bool:
+def _is_fresh(samples: Sequence[ClusterSample], now: datetime) -> bool:
     return bool(samples) and abs(now - samples[-1].taken_at) < _MAX_SAMPLE_AGE
 
 

@@ -32,7 +32,7 @@ from etcdmaint.api.vocabulary import (
     RunPhase,
 )
 from etcdmaint.defrag.cluster.view import PAUSED
-from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun
+from etcdmaint.defrag.scheduling.policy_record import NewRun, PolicyRun, RunAttempt
 from etcdmaint.errors import InvalidInput
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Conflict, Forbidden, Json, NotFound, Rejected
@@ -50,7 +50,7 @@ _RESOURCES: Final = {
 class RunIndex:
     """Indexes all EtcdDefrags by their UIDs: which policy controls each, and which are unfinished."""
 
-    own: dict[str, dict[str, OwnRun]] = field(default_factory=dict)
+    own: dict[str, dict[str, PolicyRun]] = field(default_factory=dict)
     """The runs of each policy, by the policy's UID and then the run's."""
     unfinished: dict[str, ClusterKey] = field(default_factory=dict)
     """The cluster of each unfinished run, with or without a policy."""
@@ -73,7 +73,7 @@ class RunIndex:
         (self.paused.add if progressing.get("reason") == PAUSED else self.paused.discard)(uid)
         if policy := controller_of(obj):
             ended = format_time(status.completed_at) if status.completed_at else ""
-            run = OwnRun(obj["metadata"]["name"], phase, ended, obj)
+            run = PolicyRun(obj["metadata"]["name"], phase, ended, obj)
             self.own.setdefault(policy, {})[uid] = run
         else:  # a person may have removed the ownerReference
             for runs in self.own.values():
@@ -121,8 +121,8 @@ def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> 
     run_spec: Json = {"clusterRef": {"name": reference.name}}
     if reference.kind is not ClusterKind.ETCD_CLUSTER:
         run_spec["clusterRef"]["kind"] = reference.kind.value
-    # `run.shares` are thresholds that this run gets in place of those in the policy's rule.
-    if rule := {**(spec.get("rule") or {}), **run.shares}:
+    # `run.threshold_overrides` are thresholds that this run gets in place of those in the policy's rule.
+    if rule := {**(spec.get("rule") or {}), **run.threshold_overrides}:
         run_spec["rule"] = rule
     if policy.spec.ttl_seconds_after_finished is not None:
         run_spec["ttlSecondsAfterFinished"] = policy.spec.ttl_seconds_after_finished
@@ -174,18 +174,18 @@ async def make(
     spec: Mapping[str, Any],
     run: NewRun,
     made: Callable[[Json], object],
-) -> Attempt:
+) -> RunAttempt:
     """Check that the cluster exists and is not paused, create the run, and return the outcome.
 
     `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `made` at once, because the
     watch may take a while to show it. Raises KubeError if the outcome is not known.
 
     `run` is what the policy has decided to create, with its name and cause. A refusal is returned as an
-    `Attempt` too: STAMP_FAILED means that the EtcdDefrag could not be created.
+    `RunAttempt` too: STAMP_FAILED means that the EtcdDefrag could not be created.
     """
     try:
         if fault := await _cluster_fault(deps, policy):
-            return Attempt(run, *fault)
+            return RunAttempt(run, *fault)
         wanted = manifest(policy, spec, run)
         # Only the operator's leading replica may write.
         deps.leadership.assert_held()
@@ -200,14 +200,14 @@ async def make(
                 message = (
                     f"EtcdDefrag {run.name} exists already, and this policy did not create it."
                 )
-                return Attempt(run, PolicyResult.STAMP_FAILED, message)
+                return RunAttempt(run, PolicyResult.STAMP_FAILED, message)
     except (Forbidden, Rejected, NotFound) as error:
         if error.status == 401:  # a failed authentication may pass, so have it retried
             raise
         message = f"EtcdDefrag {run.name} could not be created: {error}"
-        return Attempt(run, PolicyResult.STAMP_FAILED, message)
+        return RunAttempt(run, PolicyResult.STAMP_FAILED, message)
     made(created)
-    return Attempt(run, PolicyResult.CREATED, f"Created EtcdDefrag {run.name} ({run.cause}).")
+    return RunAttempt(run, PolicyResult.CREATED, f"Created EtcdDefrag {run.name} ({run.cause}).")
 
 
 async def _cluster_fault(

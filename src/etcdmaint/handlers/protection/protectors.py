@@ -151,7 +151,9 @@ class ProtectionController(Controller[ProtectedCluster]):
                 instrumentation=RescueCounter(),
                 count_reclaimed=partial(count_reclaimed, ref.key),
                 # The connection says what cannot be checked. Only EtcdDefrags tell it of the probes.
-                tell_connection=(lambda _: None) if ref.resource is ETCD_CONNECTIONS else None,
+                report_probes_unknown=(lambda _: None)
+                if ref.resource is ETCD_CONNECTIONS
+                else None,
             ),
             latest_writer,
             partial(ClusterClient.connect, observer=deps.observer),

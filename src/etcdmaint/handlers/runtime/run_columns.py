@@ -45,7 +45,7 @@ def _results(state: RunState, *, is_dry: bool) -> list[str]:
     ]
     if is_dry:
         return [plan_of(state), *withheld]
-    if state.noted(*STAYS_ARMED):
+    if state.note_texts_for(*STAYS_ARMED):
         return ["NOSPACE stays armed", *withheld]
     if state.defragmented:
         return withheld or [

@@ -25,8 +25,8 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.defrag.cluster.view import ClusterConnection, Connect
-from etcdmaint.defrag.duration.turn_limit import predict, still_valid
-from etcdmaint.defrag.locking.lock import blocked_by, read_lock, shown
+from etcdmaint.defrag.duration.turn_limit import predict, recent_turns
+from etcdmaint.defrag.locking.lock import blocking_lock_value, format_holder, read_lock
 from etcdmaint.defrag.locking.tickets import (
     TicketLock,
     Tickets,
@@ -35,8 +35,8 @@ from etcdmaint.defrag.locking.tickets import (
     refill,
 )
 from etcdmaint.defrag.member.turns import read_turns
-from etcdmaint.defrag.presence import CUT_OFF_REMEDY, Presence, is_running
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.presence import CUT_OFF_REMEDY, MemberPresence, is_connected_to_peers
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.root_role import require_root
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
@@ -119,7 +119,7 @@ class Healer:
         self._timeout = deps.timing.rpc_timeout
         self._tickets = TicketLock(deps.clock, deps.timing, automatic=True)
         self._live = LiveData(deps.clock, self._timeout)
-        self._presence = Presence(deps.clock, deps.timing.absence_limit)
+        self._presence = MemberPresence(deps.clock, deps.timing.absence_limit)
         self._failures = 0
         self._dropped_history_note = ""
         """A sentence on the history that this process dropped in this outage, before it met an obstacle."""
@@ -163,14 +163,18 @@ class Healer:
         # disarmed without one (`disarmed_without`): it arms the alarm again when it is back.
         unchanged = clock.monotonic() - self._presence.changed_at
         if unchanged > _LONGEST_BACKOFF and not self._presence.disarmed_without:
-            self._presence = Presence(clock, timing.absence_limit)
+            self._presence = MemberPresence(clock, timing.absence_limit)
         await self._tickets.release_once(member)
         if not has_room_for_tickets(sizes):
             self._unreported = None
-            return None if self._tickets.suffice(await self._tickets.read(member)) else _NO_ROOM
+            return (
+                None
+                if self._tickets.has_enough_tickets(await self._tickets.read(member))
+                else _NO_ROOM
+            )
         # A full member can have its whole quota in use.
         size = sizes.quota or sizes.db_size
-        turns = still_valid(await read_turns(member, timeout=self._timeout), clock.now())
+        turns = recent_turns(await read_turns(member, timeout=self._timeout), clock.now())
         longest = timing.member_timeout(size, predict(member_id, size, (), turns).seconds)
         tickets = await refill(member, longest + timing.lock_margin, timeout=self._timeout)
         if tickets.held:
@@ -199,7 +203,7 @@ class Healer:
         elif self._tickets.holder(tickets):
             unreported.overdue = held_for >= 2 * self._timeout
         else:
-            await self._tickets.free(member)
+            await self._tickets.require_free(member)
             unreported.overdue = True
 
     async def _finish_rescue(self, member: MemberClient) -> str:
@@ -252,19 +256,21 @@ class Healer:
         await self._tickets.release_once(member)
         tickets = await self._tickets.read(member)
         holder = self._tickets.holder(tickets)
-        taken = self._tickets.taken
-        # A ticket that we have `abandoned`, that is, left to expire, looks like another client's.
-        self.is_overtaken = bool(holder) and tickets.lowest != self._tickets.abandoned
-        if not (holder or self._tickets.suffice(tickets)):
+        taken = self._tickets.times_taken
+        # A ticket that we have `abandoned_number`, that is, left to expire, looks like another client's.
+        self.is_overtaken = bool(holder) and tickets.lowest != self._tickets.abandoned_number
+        if not (holder or self._tickets.has_enough_tickets(tickets)):
             return _NO_TICKETS
         lock = await read_lock(member, timeout=self._timeout)
-        other = blocked_by(lock, deps.leadership.holder, "")
+        other = blocking_lock_value(lock, deps.leadership.holder, "")
         if other or holder:
-            self.say(f"waiting: the cluster is held by {shown(other.holder) if other else holder}")
+            self.say(
+                f"waiting: the cluster is held by {format_holder(other.holder) if other else holder}"
+            )
             return None
         outcome = await self._attempt(member, sizes, tickets, find_obstacle, brake, find_remaining)
-        # `taken` counts how often we have taken the lock. So this attempt took none, and has not rescued etcd.
-        if self._tickets.taken == taken and not (outcome and outcome.status):
+        # `times_taken` counts how often we have taken the lock. So this attempt took none, and has not rescued etcd.
+        if self._tickets.times_taken == taken and not (outcome and outcome.status):
             # The checks ran without a ticket. What they have met may be the rescue of another client.
             self.is_overtaken = (await self._tickets.read(member)).lowest != tickets.lowest
         return None if self.is_overtaken else outcome
@@ -302,7 +308,7 @@ class Healer:
     ) -> None:
         """Raise RunOver if `find` shows that defragmenting the members cannot help."""
         if obstacle := await find(cluster, member, partial(self._live.measure, member, compacted)):
-            raise RunOver(Ending.UNSAFE, obstacle.reason, obstacle.message)
+            raise RunOver(RunOutcome.UNSAFE, obstacle.reason, obstacle.message)
 
     async def _check_cut_off(self) -> None:
         """End the backoff once the members that arm NOSPACE from out of reach answer, or have stopped."""
@@ -317,11 +323,11 @@ class Healer:
                 await connection.connect(await self._deps.environment.look()),
                 timeout=self._timeout,
                 metrics_timeout=timing.metrics_timeout,
-                also_down=presence.left_out,
+                also_down=presence.members_to_leave_out,
             )
         self._check_cut_off_at = clock.monotonic() + _OBSTACLE_INTERVAL
-        presence.note(observation.statuses)
-        if all(is_running(observation, each) is False for each in presence.cut_off):
+        presence.record_statuses(observation.statuses)
+        if all(is_connected_to_peers(observation, each) is False for each in presence.cut_off):
             presence.cut_off.clear()
             self._failures = 0
             self._retry_at = -math.inf
@@ -329,7 +335,7 @@ class Healer:
     async def _rescue(self, brake: LateBrake | None, find: _FindRemaining) -> Condition | None:
         """Run one rescue, set the back-off, and return the new condition, or None if it is unchanged."""
         deps = self._deps
-        taken = self._tickets.taken
+        taken = self._tickets.times_taken
         request = replace(deps.request, uid=str(uuid.uuid4()))
         rescue = Rescue(
             replace(deps, request=request, presence=self._presence),
@@ -353,11 +359,11 @@ class Healer:
         finally:
             self.blocked_seconds += rescue.blocked_seconds
             # An attempt that the health check refuses costs no ticket, and is soon repeated.
-            self._failures += self._tickets.taken > taken
+            self._failures += self._tickets.times_taken > taken
             # 8 s after the first failure, then doubling up to 15 minutes.
             backoff = min(_LONGEST_BACKOFF, 2.0 ** min(self._failures + 2, 10))
             self._retry_at = deps.clock.monotonic() + backoff
-        self._live.defragmented = rescued.ending is Ending.ALARM_LEFT and not rescued.disarmed
+        self._live.defragmented = rescued.ending is RunOutcome.ALARM_LEFT and not rescued.disarmed
         # Another attempt would take a member down again, so none is made in this outage.
         if rescue.harms:
             self._retry_at = math.inf
@@ -374,9 +380,9 @@ class Healer:
             self._dropped_history_note = ""
             return Condition(True, RESCUED, _describe_rescue(rescued))
         # No failure to report: NOSPACE is gone without us, another client is at work, or this process stops.
-        if rescued.ending in (Ending.DONE, Ending.HELD, Ending.STOPPED):
+        if rescued.ending in (RunOutcome.DONE, RunOutcome.HELD, RunOutcome.STOPPED):
             return None
-        if rescued.ending is Ending.UNSAFE and rescued.compacted:
+        if rescued.ending is RunOutcome.UNSAFE and rescued.compacted:
             self._dropped_history_note = f" History was dropped up to revision {rescued.compacted}."
         return Condition(
             False, rescued.reason, f"Not rescued: {rescued.message}.{self._dropped_history_note}"

@@ -16,7 +16,7 @@ from etcdmaint.clock import _accompanied, wait_for_event
 from etcdmaint.defrag.cluster.view import ClusterConnection
 from etcdmaint.defrag.locking.retry import Retry
 from etcdmaint.defrag.locking.tickets import TicketLock
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdError, StopRequested
 from etcdmaint.etcd.client import MemberClient
@@ -104,13 +104,15 @@ class RescueCompaction:
             return
         clients = [cluster.client(each) for each in sorted(voters)]
         if not self.revision:
-            thorough = self._deps.clock.monotonic() - counted_at > self._deps.timing.gate_keeps
+            thorough = (
+                self._deps.clock.monotonic() - counted_at > self._deps.timing.health_check_max_age
+            )
             await require_same_data(
                 cluster, timeout=self._timeout, skip=connection.down, thorough=thorough
             )
             if self._deps.stop.is_set():
                 message = "stopped before any history was dropped"
-                raise RunOver(Ending.STOPPED, StopRequested.reason, message)
+                raise RunOver(RunOutcome.STOPPED, StopRequested.reason, message)
             if self._was_compacted:
                 self._reporter.say("waiting until that compaction has finished on every member")
             else:
@@ -137,6 +139,6 @@ class RescueCompaction:
             while not await wait_for_event(clock, timing.lock_margin / 2, stop):
                 with suppress(EtcdError):
                     await self._tickets.renew(client)
-            raise RunOver(Ending.STOPPED, StopRequested.reason, "stopped before defragmenting")
+            raise RunOver(RunOutcome.STOPPED, StopRequested.reason, "stopped before defragmenting")
 
         await _accompanied(work, renew())

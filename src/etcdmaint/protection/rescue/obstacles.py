@@ -24,14 +24,14 @@ from fractions import Fraction
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.duration.turn_limit import (
-    RESERVE,
-    Turn,
+    DURATION_SAFETY_FACTOR,
+    PastTurn,
     budget_of,
     counts_when_full,
+    last_restart_of,
     predict,
-    refusal,
-    restart_of,
-    still_valid,
+    recent_turns,
+    why_turn_is_refused,
 )
 from etcdmaint.defrag.member.turns import read_turns
 from etcdmaint.defrag.members import RESTARTS_LIMIT, desired_member
@@ -73,7 +73,7 @@ _LASTING_REASONS = frozenset({"MemberNotStarted", "MembersDisagree", "DowngradeE
 class _Limits:
     """What limits the defragmentation of one member."""
 
-    turns: Sequence[Turn]
+    turns: Sequence[PastTurn]
     probes: Probes
     metrics: MemberMetrics | None = None
 
@@ -280,10 +280,10 @@ class Obstacles:
         stated = budget_of(probes, target.max_turn, field)
         # A stated time limit does not keep the kubelet from restarting the member.
         for budget, restart in (
-            (stated, restart_of(member.id, turns)),
+            (stated, last_restart_of(member.id, turns)),
             (budget_of(probes, None, field), None),
         ):
-            if refused := refusal(prediction, budget, restart, field):
+            if refused := why_turn_is_refused(prediction, budget, restart, field):
                 return Condition(False, refused[0], f"member {member}: {refused[1]}")
         return None
 
@@ -303,13 +303,16 @@ class Obstacles:
         )
         if is_cached and clock.monotonic() - self._read_at < max_age:
             return
-        turns = still_valid(await read_turns(client, timeout=timing.rpc_timeout), clock.now())
+        turns = recent_turns(await read_turns(client, timeout=timing.rpc_timeout), clock.now())
 
         async def read(member: Member) -> _Limits:
             limits = _Limits(turns, Probes())
             in_use = self._sampler.sizes[member.id].db_size_in_use
-            # `RESERVE` is the safety factor on a predicted duration.
-            if RESERVE * predict(member.id, in_use, (), turns).seconds > _SHORTEST_PROBE:
+            # `DURATION_SAFETY_FACTOR` is the safety factor on a predicted duration.
+            if (
+                DURATION_SAFETY_FACTOR * predict(member.id, in_use, (), turns).seconds
+                > _SHORTEST_PROBE
+            ):
                 probes = await self._deps.environment.probes(target, cluster, member)
                 limits = replace(limits, probes=probes)
             if disk_of(target, self._sampler.observation.status(member.id)):

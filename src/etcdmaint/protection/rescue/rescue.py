@@ -5,11 +5,11 @@ defragmentation copies all that is in use, and a copy that fills the disk stops 
 only where defragmenting alone is known to fit and to be enough. After an interruption it can begin again,
 and it does so by itself while members come and go.
 
-A *run* (`Sweep`) is one pass over the members, which defragments them and then tries to disarm NOSPACE. A
+A *run* (`Runner`) is one pass over the members, which defragments them and then tries to disarm NOSPACE. A
 rescue may need several. *Tickets* are keys that were written in advance, and serve as the lock while etcd
 refuses writes. A *brake* stops the client that has filled etcd from creating more objects.
 
-A liveness probe can restart the members of a full etcd at any time. `Presence` remembers which have answered,
+A liveness probe can restart the members of a full etcd at any time. `MemberPresence` remembers which have answered,
 gone or come back. Once history is compacted, `RescueCompaction` (`_cut`) remembers to which `revision`, and
 which members are `done`.
 """
@@ -28,16 +28,21 @@ from typing import Any, TypeVar
 from etcdmaint.api.vocabulary import MemberOutcome, MemberRole
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.cluster.view import PAUSED, ClusterConnection, Connect
-from etcdmaint.defrag.locking.lock import age, blocked_by, read_lock, shown
+from etcdmaint.defrag.locking.lock import (
+    blocking_lock_value,
+    format_holder,
+    format_lock_age,
+    read_lock,
+)
 from etcdmaint.defrag.locking.retry import Retry
 from etcdmaint.defrag.locking.tickets import TicketLock
 from etcdmaint.defrag.notes import ABOUT_ALARM, NoteReason
-from etcdmaint.defrag.presence import Presence
-from etcdmaint.defrag.record import Ending, MemberRow, RunOver, RunResult
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.presence import MemberPresence
+from etcdmaint.defrag.record import MemberRow, RunOutcome, RunOver, RunResult
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.runner import Sweep
-from etcdmaint.defrag.steps import only_skipped
+from etcdmaint.defrag.runner import Runner
+from etcdmaint.defrag.steps import failed_only_by_skips
 from etcdmaint.errors import (
     EtcdError,
     EtcdmaintError,
@@ -73,7 +78,7 @@ _FREE_SHARE = Fraction(1, 10)
 # More revisions than the ticket deletions of a few rescues add to the history.
 _REVISIONS_OF_TICKETS = 50
 # The endings of an attempt that a member can cause by going or coming back.
-_TRANSIENT_ENDINGS = frozenset({Ending.DEFERRED, Ending.FAILED, Ending.ALARM_LEFT})
+_TRANSIENT_ENDINGS = frozenset({RunOutcome.DEFERRED, RunOutcome.FAILED, RunOutcome.ALARM_LEFT})
 
 _T = TypeVar("_T")
 
@@ -116,7 +121,7 @@ class Findings:
 class Rescued:
     """How a rescue ended. `sweeps` are its runs in order. `compacted` is 0 if no history was dropped."""
 
-    ending: Ending
+    ending: RunOutcome
     reason: str
     message: str
     sweeps: tuple[RunResult, ...] = ()
@@ -182,7 +187,7 @@ class Rescue:
     _braked: BrakeOutcome | None = field(default=None, init=False)
     _runs: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
-    _presence: Presence = field(init=False)
+    _presence: MemberPresence = field(init=False)
     _cut: RescueCompaction = field(init=False)
     _finished: set[int] = field(default_factory=set, init=False)
     """The members that were defragmented, or did not need it, since history was dropped."""
@@ -198,7 +203,7 @@ class Rescue:
     @property
     def statuses(self) -> tuple[MemberStatus, ...]:
         """The last status of each member that has answered since `look` or `carry_out` began."""
-        return tuple(self._presence.seen.values())
+        return tuple(self._presence.last_statuses.values())
 
     @property
     def blocked_seconds(self) -> float:
@@ -211,7 +216,7 @@ class Rescue:
         Raises RunOver if the rescue may not begin, and EtcdError if no member can be asked.
         """
         # Nothing is changed, so it need not wait for a member that it has seen.
-        self._presence = Presence(self.deps.clock, 0.0)
+        self._presence = MemberPresence(self.deps.clock, 0.0)
         async with ClusterConnection(
             self.deps.timing.dial_timeout, None, self.connect
         ) as connection:
@@ -228,7 +233,7 @@ class Rescue:
         is_due = bool(full) or self.without_alarm
         holder = (await self._holder(client) or self._tickets.holder(tickets)) if is_due else ""
         if holder and not self.break_lock:
-            raise RunOver(Ending.HELD, LockHeld.reason, f"the cluster is held by {holder}")
+            raise RunOver(RunOutcome.HELD, LockHeld.reason, f"the cluster is held by {holder}")
         if self.without_alarm:
             await self._require_defragmentation(connection, is_full=bool(full))
         elif full:
@@ -248,8 +253,8 @@ class Rescue:
             live_keys=keys.count,
             untold=not await self.history.is_told(client, compacted),
             unsafe_versions=tuple(self._unsafe),
-            left_to_a_person=bool(full) and tickets.left_to_a_person,
-            lockable=self._tickets.suffice(tickets),
+            left_to_a_person=bool(full) and tickets.hold_is_recorded,
+            lockable=self._tickets.has_enough_tickets(tickets),
             warnings=await self._warnings() if is_due and self.warns else (),
         )
 
@@ -264,22 +269,28 @@ class Rescue:
         if is_full:
             return
         if self._unsafe:
-            raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(self._unsafe.values()))
-        planned = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
-        if planned.ending is not Ending.DONE:
+            raise RunOver(
+                RunOutcome.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(self._unsafe.values())
+            )
+        planned = await self._run(
+            dry_run=True, wait_limit_seconds=0.0, defragment=True, rule=DefragRule(all=True)
+        )
+        if planned.ending is not RunOutcome.DONE:
             raise planned.as_error()
         if not all(row.quota_bytes or row.role is MemberRole.LEARNER for row in planned.state.rows):
             field = (await self.deps.environment.look()).setting_names.quota
             message = f"the quota is not known, so NOSPACE might not be disarmed. Give {field}"
-            raise RunOver(Ending.FAILED, "QuotaUnknown", message)
+            raise RunOver(RunOutcome.FAILED, "QuotaUnknown", message)
         for reason, why in planned.state.obstacles.items():
             # The dry run takes history for part of the copy. `before_compaction` counts the live data instead.
             if reason != NoDiskSpace.reason:
-                raise RunOver(Ending.FAILED, reason, why)
+                raise RunOver(RunOutcome.FAILED, reason, why)
 
     async def _warnings(self) -> tuple[str, ...]:
         """Return the notes of a dry run over all members, except those about the alarm."""
-        dry_run = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
+        dry_run = await self._run(
+            dry_run=True, wait_limit_seconds=0.0, defragment=True, rule=DefragRule(all=True)
+        )
         notes = [note for note in dry_run.state.notes if note.reason not in ABOUT_ALARM]
         if self.without_alarm:
             # `before_compaction` counts the live data, and refuses if a disk lacks room.
@@ -293,8 +304,8 @@ class Rescue:
         Raises EtcdError where a step failed: what was done before stands, and it can be run again.
         """
         limit = self.deps.timing.absence_limit
-        self._presence = self.deps.presence or Presence(self.deps.clock, limit)
-        self._presence.counted_at = -math.inf
+        self._presence = self.deps.presence or MemberPresence(self.deps.clock, limit)
+        self._presence.data_compared_at = -math.inf
         async with ClusterConnection(
             self.deps.timing.dial_timeout, None, self.connect
         ) as connection:
@@ -304,13 +315,13 @@ class Rescue:
             except RunOver as stopped:
                 return self._ended(stopped.ending, stopped.reason, str(stopped))
             except MembersDiffer as error:
-                return self._ended(Ending.DEFERRED, error.reason, str(error))
+                return self._ended(RunOutcome.DEFERRED, error.reason, str(error))
             except LockLost as lost:
-                return self._ended(Ending.HELD, lost.reason, str(lost))
+                return self._ended(RunOutcome.HELD, lost.reason, str(lost))
 
     def interrupted(self, error: EtcdError) -> Rescued:
         """Return what was done before `carry_out` raised this error."""
-        return self._ended(Ending.FAILED, error.reason, str(error))
+        return self._ended(RunOutcome.FAILED, error.reason, str(error))
 
     async def _heal_and_release(self, connection: ClusterConnection, keep: float) -> Rescued:
         """Run the attempts, and then release the ticket. After a cancellation, let it run out instead."""
@@ -343,7 +354,7 @@ class Rescue:
         started_at = advanced_at = clock.monotonic()
         logged_reason = ""
         # A member that restarts may be away at the start. An automatic rescue is repeated anyway.
-        wait_for_unseen = min(timing.absence_limit, self.deps.request.patience or 0.0)
+        wait_for_unseen = min(timing.absence_limit, self.deps.request.wait_limit_seconds or 0.0)
         while True:
             began = clock.monotonic()
             progress = len(self._cut.done) + len(self._finished)
@@ -353,10 +364,12 @@ class Rescue:
                 is_lasting = (
                     isinstance(failure, RunOver) and failure.ending not in _TRANSIENT_ENDINGS
                 )
-                # `behind_backup`: a member has never answered and streams a backup, which can block it for
+                # `blocked_by_backup`: a member has never answered and streams a backup, which can block it for
                 # ever.
-                is_lasting |= failure.reason == PAUSED or bool(presence.behind_backup)
-                full = any("NOSPACE" in "".join(each.errors) for each in presence.seen.values())
+                is_lasting |= failure.reason == PAUSED or bool(presence.blocked_by_backup)
+                full = any(
+                    "NOSPACE" in "".join(each.errors) for each in presence.last_statuses.values()
+                )
                 # Give up if waiting cannot help, or another attempt would take a member down. Also if there is
                 # no outage to end: no member reports NOSPACE, and this rescue has not disarmed it.
                 if is_lasting or self.harms or not (full or _disarmed(self._runs)):
@@ -387,13 +400,13 @@ class Rescue:
             self.on_wait()
             if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
                 raise RunOver(
-                    Ending.STOPPED, StopRequested.reason, "stopped while a member is away"
+                    RunOutcome.STOPPED, StopRequested.reason, "stopped while a member is away"
                 )
 
     def _offer_to_go_on(self, connection: ClusterConnection) -> None:
         """Say how to go on without the members that have never answered, if the others are a majority."""
         members = connection.cluster.members
-        seen = self._presence.seen
+        seen = self._presence.last_statuses
         voters = [member for member in members if not member.is_learner]
         accepted = self.deps.request.accept_down
         absent = [str(m) for m in members if m.id not in seen and not m.is_named_in(accepted)]
@@ -452,21 +465,21 @@ class Rescue:
             if self._unsafe:
                 defects = "; ".join(self._unsafe.values())
                 message = f"history is compacted, but no member is defragmented: {defects}"
-                raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, message)
+                raise RunOver(RunOutcome.UNSAFE, UnsafeEtcdVersion.reason, message)
             await self._defragment(connection)
         # A member runs out of this client's reach, and its full file arms NOSPACE again.
         if cut_off := _last_notes(self._runs, NoteReason.MEMBER_CUT_OFF):
-            return self._ended(Ending.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
+            return self._ended(RunOutcome.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
         if still_full := await self._members_with_nospace(connection):
             # The last run skipped a member that needed a defragmentation, as for lack of disk space.
-            if self._runs and only_skipped(last := self._runs[-1].state):
-                return self._ended(Ending.FAILED, last.reason, last.message)
+            if self._runs and failed_only_by_skips(last := self._runs[-1].state):
+                return self._ended(RunOutcome.FAILED, last.reason, last.message)
             notes = self._runs[-1].state.alarm_notes if self._runs else ""
             message = notes or f"NOSPACE is still armed for {', '.join(still_full)}"
             # etcd accepted writes and has filled again. Return, because a RunOver could be retried.
             if _allowed_writes(self._runs):
-                return self._ended(Ending.ALARM_LEFT, "AlarmArmed", message)
-            raise RunOver(Ending.ALARM_LEFT, "AlarmArmed", message)
+                return self._ended(RunOutcome.ALARM_LEFT, "AlarmArmed", message)
+            raise RunOver(RunOutcome.ALARM_LEFT, "AlarmArmed", message)
         client = connection.client()
         compacted = await self.history.compacted(client)
         try:
@@ -476,11 +489,11 @@ class Rescue:
                 )
         except SpaceExceeded:
             again = "NOSPACE was disarmed, but a client has filled etcd again"
-            return self._ended(Ending.ALARM_LEFT, "AlarmArmed", again)
+            return self._ended(RunOutcome.ALARM_LEFT, "AlarmArmed", again)
         healed = "NOSPACE is disarmed, etcd takes writes again"
         if self.without_alarm and not _disarmed(self._runs):
             healed = "etcd is compacted and defragmented, and takes writes"
-        return self._ended(Ending.DONE, "Complete", ". ".join((healed, *_left_out(self._runs))))
+        return self._ended(RunOutcome.DONE, "Complete", ". ".join((healed, *_left_out(self._runs))))
 
     async def _defragment(self, connection: ClusterConnection) -> None:
         """Defragment the members that have compacted and are not finished, and try to disarm NOSPACE."""
@@ -488,7 +501,9 @@ class Rescue:
         rule = self._rule_after_compaction()
         due = present & self._cut.done - self._finished
         # Only absent members are left, and one of them is expected back.
-        if not due and any(map(self._presence.expected, connection.down - self._finished)):
+        if not due and any(
+            map(self._presence.status_if_expected_back, connection.down - self._finished)
+        ):
             return
         if due and not self._finished:
             await self._check(connection)
@@ -546,7 +561,7 @@ class Rescue:
         disks = {each: disk_of(target, status) for each, status in statuses.items()}
         if self._unsafe or not any(disks.values()) or all(map(_is_packed, statuses.values())):
             return ()
-        planned = await self._run(dry_run=True, patience=0.0, defragment=True)
+        planned = await self._run(dry_run=True, wait_limit_seconds=0.0, defragment=True)
         rows = planned.state.rows
         heals = (_heals_without_compaction(row, disks.get(row.member_id)) for row in rows)
         return rows if all(heals) else ()
@@ -559,17 +574,17 @@ class Rescue:
         self._unsafe = refused_releases(versions, self.deps.request.allow_unsafe_version)
         return statuses
 
-    def _rule_after_compaction(self) -> Rule:
+    def _rule_after_compaction(self) -> DefragRule:
         """Return a rule for every member, except one that is small and has few free pages already.
 
         That exception needs each voter's quota, from an earlier run of this rescue.
         """
         rows = [row for run in self._runs for row in run.state.rows]
         if rows and all(row.quota_bytes or row.role is MemberRole.LEARNER for row in rows):
-            return Rule(
+            return DefragRule(
                 quota_usage_above=NEARLY_FULL_SHARE, fragmentation_above=_FREE_SHARE, min_reclaim=0
             )
-        return Rule(all=True)
+        return DefragRule(all=True)
 
     async def _drop_history(self, connection: ClusterConnection, keep: float) -> bool:
         """Wait, and compact every member to the revision from before; False if that is not needed any more."""
@@ -581,12 +596,12 @@ class Rescue:
         if self.before_compaction and not self._cut.revision:
             check = self.before_compaction(connection.cluster)
             await self._cut.keeping_ticket(connection.client(), check)
-        await self._cut.compact(connection, self._presence.counted_at)
+        await self._cut.compact(connection, self._presence.data_compared_at)
         return True
 
     async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
-        result = await self._run(dry_run=True, patience=0.0, defragment=defragment)
-        if result.ending is not Ending.DONE:
+        result = await self._run(dry_run=True, wait_limit_seconds=0.0, defragment=defragment)
+        if result.ending is not RunOutcome.DONE:
             raise result.as_error()
         return result.state.rows
 
@@ -609,7 +624,10 @@ class Rescue:
         if self.brake and not is_braked and _disarmed([result]):
             self._braked = await self.brake.set()
             self.reporter.say(self._braked.message)
-        if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
+        if result.ending not in (
+            RunOutcome.DONE,
+            RunOutcome.ALARM_LEFT,
+        ) and not failed_only_by_skips(result.state):
             raise result.as_error()
 
     async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
@@ -618,7 +636,7 @@ class Rescue:
         # A plan takes no sample: it would prolong the outage, and describe the file before its compaction.
         sample_copy = None if request.dry_run else self.deps.sample_copy
         deps = replace(self.deps, request=request, presence=self._presence, sample_copy=sample_copy)
-        return await Sweep(
+        return await Runner(
             deps, break_lock=break_lock, connect=self.connect, tickets=self._tickets
         ).run()
 
@@ -627,8 +645,8 @@ class Rescue:
         await connection.cluster.refresh()
         # A member whose disk hangs keeps its connection.
         statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
-        self._presence.note(statuses)
-        accepted = self.deps.request.accept_down | self._presence.left_out(statuses)
+        self._presence.record_statuses(statuses)
+        accepted = self.deps.request.accept_down | self._presence.members_to_leave_out(statuses)
         named = (member.id for member in connection.cluster.members if member.is_named_in(accepted))
         silent = {i: answer for i, answer in statuses.items() if isinstance(answer, EtcdError)}
         connection.down = frozenset(silent.keys() & named)
@@ -647,10 +665,14 @@ class Rescue:
     async def _holder(self, client: MemberClient) -> str:
         """Say which other client holds the cluster's lock and since when, or return ""."""
         lock = await read_lock(client, timeout=self.deps.timing.rpc_timeout)
-        other = blocked_by(lock, self.deps.leadership.holder, self.deps.request.uid)
-        return f"{shown(other.holder)}{age(other.since, self.deps.clock.now())}" if other else ""
+        other = blocking_lock_value(lock, self.deps.leadership.holder, self.deps.request.uid)
+        return (
+            f"{format_holder(other.holder)}{format_lock_age(other.since, self.deps.clock.now())}"
+            if other
+            else ""
+        )
 
-    def _ended(self, ending: Ending, reason: str, message: str) -> Rescued:
+    def _ended(self, ending: RunOutcome, reason: str, message: str) -> Rescued:
         return Rescued(
             ending,
             reason,
@@ -671,12 +693,14 @@ def usage_limit(brake: LateBrake | None, *, without_alarm: bool) -> Fraction:
 
 
 def _disarmed(sweeps: Sequence[RunResult]) -> bool:
-    return any(run.state.noted(NoteReason.ALARM_DISARMED) for run in sweeps)
+    return any(run.state.note_texts_for(NoteReason.ALARM_DISARMED) for run in sweeps)
 
 
 def _allowed_writes(sweeps: Sequence[RunResult]) -> bool:
     """Whether a run has disarmed every alarm. Each member has its own, and one is enough to refuse writes."""
-    return _disarmed([run for run in sweeps if not run.state.noted(NoteReason.DISARM_FAILED)])
+    return _disarmed(
+        [run for run in sweeps if not run.state.note_texts_for(NoteReason.DISARM_FAILED)]
+    )
 
 
 def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
@@ -684,7 +708,7 @@ def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
 
 
 def _last_notes(sweeps: Sequence[RunResult], *reasons: NoteReason) -> list[str]:
-    return sweeps[-1].state.noted(*reasons) if sweeps else []
+    return sweeps[-1].state.note_texts_for(*reasons) if sweeps else []
 
 
 def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:

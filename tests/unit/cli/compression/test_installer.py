@@ -12,7 +12,7 @@ import pytest
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.policy import file_hash
 from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG
-from etcdmaint.host.compression_install import Installation, exclusively
+from etcdmaint.host.compression_install import Installation, lock_out_other_installs
 from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
 from tests.unit.cli.fake_host import ADDRESS, COMMAND, MANIFEST, Host
 from tests.unit.cli.fake_plane import key_of
@@ -117,7 +117,7 @@ def test_the_checks_are_repeated_after_the_answer(host, why):
 
 
 def test_a_second_command_on_the_host_is_refused(host):
-    with exclusively(host.path):
+    with lock_out_other_installs(host.path):
         assert "is running on this host" in host.install().err
     assert host.is_untouched()
 

@@ -26,7 +26,7 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.room.next_fill import FillingWrites, NextFill, overloads
 from etcdmaint.host import addresses, volume
-from etcdmaint.host.known_places import known_place
+from etcdmaint.host.known_places import read_host_profile
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import SECRETS
 from etcdmaint.kube.targets.credentials import read_secret
@@ -127,7 +127,7 @@ class Pod:
             metrics=AsyncMock(return_value=SimpleNamespace(heap_goal_bytes=400 * MIB)),
         )
         target = Target(seeds=(Endpoint.parse(URL),), measure_host=self.measure_host)
-        options = ConnectionOptions(target, place=known_place(self.profile, self.root))
+        options = ConnectionOptions(target, place=read_host_profile(self.profile, self.root))
         return await hosts.survey(options, cluster)
 
     async def record(self):

@@ -22,7 +22,7 @@ from etcdmaint.cli.protection.crash_loop import CrashLoop
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.cli.source_flag_advice import remember_source_flags
-from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.host import Host, HostCapacity
@@ -395,7 +395,7 @@ def test_a_recorded_slow_disk_makes_the_time_short_for_a_small_etcd(hosting, cap
     hosting.statefulset(livenessProbe=HEALTH | {"initialDelaySeconds": 60}, mounts={})
     found = reached("--context=x")
     row = MemberRow(member_id=1, name="etcd-0", db_size_in_use_before=1 << 27)
-    slow = Turn(member_id=2, size=200_000_000, seconds=100.0, finished_at=START)
+    slow = PastTurn(member_id=2, size=200_000_000, seconds=100.0, finished_at=START)
     CrashLoop(found, found.pods, ()).advise_before([row], [slow])
     assert "warning: a probe" in capsys.readouterr().err
 

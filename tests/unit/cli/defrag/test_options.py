@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.cli.defrag.options import rule_from
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import InvalidInput
 
 MIB = 1 << 20
@@ -17,22 +17,27 @@ MIB = 1 << 20
 @pytest.mark.parametrize(
     ("flags", "rule"),
     [
-        ({}, Rule(free_space_above=200 * MIB, min_reclaim=32 * MIB)),
-        ({"all_members": True}, Rule(all=True)),
-        ({"members": ("etcd-1",)}, Rule(all=True, members=frozenset({"etcd-1"}))),
-        ({"free_space_above": 16 * MIB}, Rule(free_space_above=16 * MIB, min_reclaim=16 * MIB)),
+        ({}, DefragRule(free_space_above=200 * MIB, min_reclaim=32 * MIB)),
+        ({"all_members": True}, DefragRule(all=True)),
+        ({"members": ("etcd-1",)}, DefragRule(all=True, members=frozenset({"etcd-1"}))),
+        (
+            {"free_space_above": 16 * MIB},
+            DefragRule(free_space_above=16 * MIB, min_reclaim=16 * MIB),
+        ),
         (
             {"quota_usage_above": Fraction(4, 5)},
-            Rule(quota_usage_above=Fraction(4, 5), min_reclaim=32 * MIB),
+            DefragRule(quota_usage_above=Fraction(4, 5), min_reclaim=32 * MIB),
         ),
         (
             {"quota_usage_above": Fraction(4, 5), "min_reclaim": 200 * MIB},
-            Rule(quota_usage_above=Fraction(4, 5), min_reclaim=200 * MIB),
+            DefragRule(quota_usage_above=Fraction(4, 5), min_reclaim=200 * MIB),
         ),
     ],
     ids=str,
 )
-def test_flags_that_are_left_out_have_the_pages_defaults(flags: dict[str, Any], rule: Rule) -> None:
+def test_flags_that_are_left_out_have_the_pages_defaults(
+    flags: dict[str, Any], rule: DefragRule
+) -> None:
     """An omitted minReclaim is min(32Mi, freeSpaceAbove)."""
     assert rule_from(**flags) == rule
 

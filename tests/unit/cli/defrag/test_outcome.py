@@ -13,8 +13,8 @@ from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, RunPhase
 from etcdmaint.cli.console import show
 from etcdmaint.cli.defrag.outcome import CODES, DefragResult, advise
 from etcdmaint.defrag.notes import NoteReason, RunNote
-from etcdmaint.defrag.record import Ending, MemberRow, RunResult, RunState
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.record import MemberRow, RunOutcome, RunResult, RunState
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE
 
 NOON = datetime(2026, 5, 4, 12, 0, tzinfo=UTC)
@@ -45,7 +45,7 @@ SKIPPED = MemberRow(
 )
 
 
-def result(ending: Ending = Ending.DONE, **changes: object) -> RunResult:
+def result(ending: RunOutcome = RunOutcome.DONE, **changes: object) -> RunResult:
     """A result with two members."""
     state = RunState(phase=RunPhase.COMPLETE, reason="Complete", message="m", rows=(DONE, SKIPPED))
     return RunResult(replace(state, **changes), ending)
@@ -54,15 +54,15 @@ def result(ending: Ending = Ending.DONE, **changes: object) -> RunResult:
 def test_every_ending_has_the_documented_exit_code() -> None:
     """4 with an alarm left; 3 for another client's work."""
     assert {ending: int(code) for ending, code in CODES.items()} == {
-        Ending.DONE: 0,
-        Ending.FAILED: 1,
-        Ending.DEFERRED: 3,
-        Ending.UNSAFE: 1,
-        Ending.HELD: 3,
-        Ending.ALARM_LEFT: 4,
-        Ending.STOPPED: 130,
+        RunOutcome.DONE: 0,
+        RunOutcome.FAILED: 1,
+        RunOutcome.DEFERRED: 3,
+        RunOutcome.UNSAFE: 1,
+        RunOutcome.HELD: 3,
+        RunOutcome.ALARM_LEFT: 4,
+        RunOutcome.STOPPED: 130,
     }
-    assert set(CODES) == set(Ending)
+    assert set(CODES) == set(RunOutcome)
 
 
 def test_the_table_has_each_member_and_the_sum(capsys: pytest.CaptureFixture[str]) -> None:
@@ -95,13 +95,13 @@ def test_the_table_has_each_member_and_the_sum(capsys: pytest.CaptureFixture[str
 def test_a_run_that_did_not_end_well_has_its_sum_too(
     phase: RunPhase, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    show(DefragResult(result(Ending.STOPPED, phase=phase, message="never mind")), "table")
+    show(DefragResult(result(RunOutcome.STOPPED, phase=phase, message="never mind")), "table")
     total = capsys.readouterr().out.splitlines()[-1]
     assert total == "1 of 2 members defragmented, 240Mi reclaimed"
 
 
 def test_a_run_that_never_began_has_no_table(capsys: pytest.CaptureFixture[str]) -> None:
-    show(DefragResult(result(Ending.DEFERRED, phase=RunPhase.FAILED, rows=())), "table")
+    show(DefragResult(result(RunOutcome.DEFERRED, phase=RunPhase.FAILED, rows=())), "table")
     assert capsys.readouterr().out == ""
 
 
@@ -134,22 +134,26 @@ def test_json_has_the_words_of_an_etcddefrags_status(capsys: pytest.CaptureFixtu
 @pytest.mark.parametrize(
     ("ending", "changes", "words"),
     [
-        (Ending.FAILED, {"message": "member etcd-0: RPCTimeout"}, ["RPCTimeout"]),
-        (Ending.DEFERRED, {"message": "etcd-1 is away."}, ["etcd-1 is away;", "--wait"]),
+        (RunOutcome.FAILED, {"message": "member etcd-0: RPCTimeout"}, ["RPCTimeout"]),
+        (RunOutcome.DEFERRED, {"message": "etcd-1 is away."}, ["etcd-1 is away;", "--wait"]),
         (
-            Ending.DEFERRED,
+            RunOutcome.DEFERRED,
             {"message": "etcd-1 is away", "reason": "MemberUnreachable"},
             ["--accept-down MEMBER"],
         ),
         (
-            Ending.FAILED,
+            RunOutcome.FAILED,
             {"message": "user name is empty", "reason": "AuthenticationRequired"},
             ["user name is empty; give --user"],
         ),
-        (Ending.UNSAFE, {"message": "etcd 3.5.0 loses data"}, ["3.5.0", "upgrade", "--allow-un"]),
-        (Ending.HELD, {"message": "held by ops@host"}, ["ops@host", "--break-lock", "--wait"]),
         (
-            Ending.ALARM_LEFT,
+            RunOutcome.UNSAFE,
+            {"message": "etcd 3.5.0 loses data"},
+            ["3.5.0", "upgrade", "--allow-un"],
+        ),
+        (RunOutcome.HELD, {"message": "held by ops@host"}, ["ops@host", "--break-lock", "--wait"]),
+        (
+            RunOutcome.ALARM_LEFT,
             {
                 "notes": (
                     RunNote(NoteReason.ALARM_KEPT, "NOSPACE stays armed: m1 is over"),
@@ -158,16 +162,16 @@ def test_json_has_the_words_of_an_etcddefrags_status(capsys: pytest.CaptureFixtu
             },
             ["etcdmaint: NOSPACE stays armed: m1 is over"],
         ),
-        (Ending.STOPPED, {}, ["stopped as asked"]),
+        (RunOutcome.STOPPED, {}, ["stopped as asked"]),
     ],
 )
 def test_whatever_did_not_simply_work_ends_with_a_sentence(
-    ending: Ending,
+    ending: RunOutcome,
     changes: dict[str, object],
     words: list[str],
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    advise(result(ending, **changes), Rule(), full=False, waited=False)
+    advise(result(ending, **changes), DefragRule(), full=False, waited=False)
     (told,) = capsys.readouterr().err.splitlines()
     for word in words:
         assert word in told
@@ -176,41 +180,41 @@ def test_whatever_did_not_simply_work_ends_with_a_sentence(
 @pytest.mark.parametrize(
     ("ending", "reason", "is_over"),
     [
-        (Ending.DEFERRED, "NoLeader", True),
-        (Ending.HELD, "Queued", True),
-        (Ending.HELD, "LockLost", False),
+        (RunOutcome.DEFERRED, "NoLeader", True),
+        (RunOutcome.HELD, "Queued", True),
+        (RunOutcome.HELD, "LockLost", False),
     ],
 )
 def test_a_run_that_has_waited_to_the_end_is_not_told_to_wait(ending, reason, is_over, capsys):
-    advise(result(ending, reason=reason, message="not now"), Rule(), waited=True, full=False)
+    advise(result(ending, reason=reason, message="not now"), DefragRule(), waited=True, full=False)
     told = capsys.readouterr().err
     assert ("--wait is over" in told, "--wait DURATION" in told) == (is_over, not is_over)
 
 
 def test_a_full_etcd_is_sent_to_rescue_and_not_to_all(capsys: pytest.CaptureFixture[str]) -> None:
-    advise(result(Ending.ALARM_LEFT, rows=(SKIPPED,)), Rule(), full=False, waited=False)
+    advise(result(RunOutcome.ALARM_LEFT, rows=(SKIPPED,)), DefragRule(), full=False, waited=False)
     told = capsys.readouterr().err
     assert "etcdmaint rescue" in told
     assert "--all" not in told
 
 
 def test_what_worked_needs_no_last_sentence(capsys: pytest.CaptureFixture[str]) -> None:
-    advise(result(), Rule(), full=False, waited=False)
+    advise(result(), DefragRule(), full=False, waited=False)
     assert capsys.readouterr().err == ""
 
 
 @pytest.mark.parametrize(
     ("rule", "wanted"),
     [
-        (Rule(), "over 200Mi; --all defragments it anyway"),
+        (DefragRule(), "over 200Mi; --all defragments it anyway"),
         (
-            Rule(quota_usage_above=Fraction(8, 10)),
+            DefragRule(quota_usage_above=Fraction(8, 10)),
             "over 200Mi, or 32Mi above 80% of the quota; --all",
         ),
     ],
 )
 def test_a_run_in_which_nothing_was_due_says_what_it_would_take(
-    rule: Rule, wanted: str, capsys: pytest.CaptureFixture[str]
+    rule: DefragRule, wanted: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """What there is, what the rule wants, and how to do it anyway."""
     row = replace(SKIPPED, db_size_in_use_before=308 << 20)
@@ -222,8 +226,8 @@ def test_a_run_in_which_nothing_was_due_says_what_it_would_take(
 def test_a_name_that_the_certificate_lacks_is_mended_in_the_endpoints(capsys):
     message = f"its certificate is refused{SERVER_NAME_ADVICE}"
     advise(
-        result(Ending.DEFERRED, reason="TLSFailed", message=message),
-        Rule(),
+        result(RunOutcome.DEFERRED, reason="TLSFailed", message=message),
+        DefragRule(),
         full=False,
         waited=False,
     )

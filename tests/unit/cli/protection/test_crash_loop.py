@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.cli.protection import crash_loop
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.kube.pods.state import PodState
 from tests.sampling import soak
@@ -60,7 +60,7 @@ class Pods:
             await loop.outlast(trial, trial.look, terminal)
             await asyncio.sleep(question)
             done = await loop.outlast(healing, partial(healing.carry_out, 0), terminal)
-        assert (done.ending, sizes(self.world)) == (Ending.DONE, [100] * 3), done.message
+        assert (done.ending, sizes(self.world)) == (RunOutcome.DONE, [100] * 3), done.message
         return now() - begin - question
 
 

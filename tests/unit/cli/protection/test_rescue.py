@@ -19,7 +19,7 @@ from etcdmaint.cli.protection.rescue_report import refused, result_of, show_plan
 from etcdmaint.cli.source import scanning, storage_prefix
 from etcdmaint.cli.source.scanning import ClusterReading
 from etcdmaint.defrag.notes import NoteReason, RunNote
-from etcdmaint.defrag.record import Ending, MemberRow, RunOver, RunResult, RunState
+from etcdmaint.defrag.record import MemberRow, RunOutcome, RunOver, RunResult, RunState
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.link import RequestPipeline
@@ -36,13 +36,13 @@ from tests.unit.storage.memory import Alone, MemoryEtcd
     ("ending", "refusal", "told", "code"),
     [
         (
-            Ending.DEFERRED,
+            RunOutcome.DEFERRED,
             "member etcd-1: connection refused",
             "not now: member etcd-1: connection refused; nothing was touched\n",
             3,
         ),
         (
-            Ending.HELD,
+            RunOutcome.HELD,
             "held by a@b",
             "not now: held by a@b; nothing was touched; --break-lock takes it if its holder is gone for good\n",
             3,
@@ -50,7 +50,7 @@ from tests.unit.storage.memory import Alone, MemoryEtcd
     ],
 )
 def test_a_rescue_that_is_refused_says_why_and_once_that_nothing_was_touched(
-    capsys: pytest.CaptureFixture[str], ending: Ending, refusal: str, told: str, code: int
+    capsys: pytest.CaptureFixture[str], ending: RunOutcome, refusal: str, told: str, code: int
 ) -> None:
     assert _finish(refused(RunOver(ending, "", refusal)), "table") == code
     assert capsys.readouterr().err == f"etcdmaint: {told}"
@@ -67,7 +67,7 @@ def test_a_rescue_that_is_refused_says_why_and_once_that_nothing_was_touched(
 )
 def test_beside_a_silent_member_only_what_can_work_is_advised(reason, leader, errors, words):
     answers = [status(1, leader=leader, errors=errors)]
-    advice = refused(RunOver(Ending.DEFERRED, reason, "member m2 is silent"), answers).advice
+    advice = refused(RunOver(RunOutcome.DEFERRED, reason, "member m2 is silent"), answers).advice
     assert words in advice
     assert ("member remove" in advice or "--accept-down" in advice) is (words == "--accept-down")
 
@@ -85,7 +85,7 @@ def test_an_alarm_that_stays_leads_to_the_steps_for_a_deletion(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     """`diagnose` knows what can be deleted now."""
-    rescued = Rescued(Ending.ALARM_LEFT, "AlarmArmed", "NOSPACE stays armed")
+    rescued = Rescued(RunOutcome.ALARM_LEFT, "AlarmArmed", "NOSPACE stays armed")
     assert _finish(result_of(rescued, largest=()), "table") == 4
     told = capsys.readouterr()
     assert "delete what is not needed, then run this again. `etcdmaint diagnose` has" in told.err
@@ -95,12 +95,12 @@ def test_an_alarm_that_stays_leads_to_the_steps_for_a_deletion(
     ("ending", "note", "message"),
     [
         (
-            Ending.DONE,
+            RunOutcome.DONE,
             RunNote(NoteReason.ALARM_DISARMED, "NOSPACE was disarmed for a"),
             "NOSPACE is disarmed",
         ),
         (
-            Ending.ALARM_LEFT,
+            RunOutcome.ALARM_LEFT,
             RunNote(NoteReason.ALARM_KEPT, "NOSPACE stays armed: a is full"),
             "NOSPACE stays armed: a is full",
         ),
@@ -131,7 +131,7 @@ def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_specia
     told = "".join(capsys.readouterr())
     assert (told.count("NOSPACE"), "OUTCOME" in told) == (1, bool(reason))
     assert "The sum\nA warning\n" in told
-    assert ("has kept the history" in told) is (ending is Ending.DONE)
+    assert ("has kept the history" in told) is (ending is RunOutcome.DONE)
     _finish(result, "wide")
     assert {"OUTCOME", "NOSPACE"} <= set(capsys.readouterr().out.split())
 
@@ -161,7 +161,7 @@ class Counted:
 
     def __init__(self, etcdmaint: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
         self.etcd = SampledEtcd()
-        self.ending, self.leases = Ending.DONE, ""
+        self.ending, self.leases = RunOutcome.DONE, ""
         self._etcdmaint = etcdmaint
         monkeypatch.setattr(rescue, "Rescue", lambda *_, **__: self)
         monkeypatch.setattr(storage_prefix, "detected", lambda expected, *_: expected)
@@ -200,9 +200,9 @@ def counted(etcdmaint: CommandLine, monkeypatch: pytest.MonkeyPatch) -> Counted:
     return Counted(etcdmaint, monkeypatch)
 
 
-@pytest.mark.parametrize("ending", [Ending.DONE, Ending.ALARM_LEFT])
+@pytest.mark.parametrize("ending", [RunOutcome.DONE, RunOutcome.ALARM_LEFT])
 def test_what_fills_etcd_is_told_without_the_name_of_an_object(
-    counted: Counted, ending: Ending
+    counted: Counted, ending: RunOutcome
 ) -> None:
     """Also where the alarm stays: live data is the cause, so this is when it matters most which."""
     for key in (
@@ -259,12 +259,12 @@ def test_a_brake_is_advised_only_if_the_sample_has_objects(
     monkeypatch.setattr("etcdmaint.cli.protection.rescue_report._full_files", lambda _: [(95, 100)])
     monkeypatch.setattr("etcdmaint.cli.protection.rescue_report._files", lambda _: [(95, 100)])
     counted.etcd.put(b"/registry/pods/a/b" if kubernetes else b"app/b", b"x")
-    counted.ending = Ending.ALARM_LEFT
+    counted.ending = RunOutcome.ALARM_LEFT
     assert ("--brake" in counted.run().err) is kubernetes
 
 
 def test_leases_that_keep_etcd_full_are_not_called_live_data(counted: Counted) -> None:
-    counted.ending = Ending.ALARM_LEFT
+    counted.ending = RunOutcome.ALARM_LEFT
     assert "live data fills" in counted.run().err
     counted.leases = "9000 leases take most of it."
     said = counted.run()

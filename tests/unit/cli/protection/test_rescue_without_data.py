@@ -10,7 +10,7 @@ import pytest
 from etcdmaint.cli.commands.rescue import _not_armed
 from etcdmaint.cli.protection.rescue_report import refused, result_of
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.errors import TLSFailed
 from etcdmaint.protection.rescue.rescue import Findings, Rescued
 from tests.unit.cli.modelled_etcd import ModelledEtcd
@@ -58,7 +58,7 @@ def test_an_etcd_that_exits_after_the_plan_leads_to_diagnose(model, monkeypatch)
 )
 def test_only_silence_leads_to_diagnose(reason, is_named):
     result = result_of(
-        Rescued(Ending.FAILED, reason, "it failed"), flags="--profile=k3s", largest=()
+        Rescued(RunOutcome.FAILED, reason, "it failed"), flags="--profile=k3s", largest=()
     )
     assert (WITH_PROFILE in result.advice) == is_named
 
@@ -70,7 +70,7 @@ def test_a_refused_certificate_keeps_its_own_advice(model, monkeypatch):
 
 
 def test_a_member_that_is_left_alone_leads_to_diagnose():
-    refusal = RunOver(Ending.DEFERRED, "MemberUnreachable", "member m2 is silent")
+    refusal = RunOver(RunOutcome.DEFERRED, "MemberUnreachable", "member m2 is silent")
     assert WITH_PROFILE in refused(refusal, [status(1, leader=0)], "--profile=k3s").advice
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import InvalidInput
-from etcdmaint.host.known_places import PROFILES, known_place
+from etcdmaint.host.known_places import PROFILES, read_host_profile
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
@@ -237,7 +237,7 @@ def test_whoever_may_not_read_the_key_is_told_to_be_root(
     host.install(profile)
     arguments = ("status", f"--profile={profile}", f"--root={host.root}")
     etcdmaint(*arguments)  # everything is imported
-    with unprivileged(known_place(profile, host.root).key):
+    with unprivileged(read_host_profile(profile, host.root).key):
         said = etcdmaint(*arguments)
     assert said.code == 2
     assert "Permission denied: run as root" in one_sentence(said)
@@ -261,7 +261,7 @@ def test_a_job_that_may_not_read_the_key_is_told_of_selinux(
     host.install(profile)
     flags = (f"--profile={profile}", f"--root={host.root}")
     etcdmaint("status", *flags)  # everything is imported
-    with unprivileged(known_place(profile, host.root).key):
+    with unprivileged(read_host_profile(profile, host.root).key):
         said = etcdmaint("status", *flags, environment=IN_A_POD)
     assert said.code == 2
     assert advice in one_sentence(said)

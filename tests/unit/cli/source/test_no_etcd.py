@@ -12,7 +12,9 @@ def address(monkeypatch):
     with Ports() as ports:
         address = f"127.0.0.1:{ports.take()}"
         monkeypatch.setattr("etcdmaint.cli.source.etcdctl_options.DEFAULT_ENDPOINT", address)
-        monkeypatch.setattr("etcdmaint.cli.source.connection.only_place", lambda root: None)
+        monkeypatch.setattr(
+            "etcdmaint.cli.source.connection.detect_host_profile", lambda root: None
+        )
         yield address
 
 

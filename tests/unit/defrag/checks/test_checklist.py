@@ -50,7 +50,7 @@ def test_a_repeated_dry_run_judges_a_member_whose_compaction_has_ended(in_use, r
     scene.target = replace(scene.target, volume_size=2800 * MIB)
     scene.before("probes", scene.shown.clear)
     scene.before("probes", lambda: scene.world.strikes.update(probes=Fault.REQUEST_LOST))
-    assert scene.run(dry_run=True, patience=None).state.row(1).reason == reason
+    assert scene.run(dry_run=True, wait_limit_seconds=None).state.row(1).reason == reason
     assert not scene.writes
 
 

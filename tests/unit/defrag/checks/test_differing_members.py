@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.errors import RPCTimeout
 from tests.unit.defrag.pretended import PretendedClient, Process, World, timeless
 
@@ -17,7 +17,7 @@ def test_no_member_is_defragmented_or_made_leader_and_the_alarm_stays(after):
         if state.defragmented == after:
             world.members[2].lost_writes = 3
 
-    result = timeless(Process(world, "one", on_record=diverge).sweep(patience=0.0).run())
+    result = timeless(Process(world, "one", on_record=diverge).sweep(wait_limit_seconds=0.0).run())
     assert (result.state.defragmented, world.nospace) == (after, True)
     assert (world.leader == 1) == (after < 3)
     assert "m2 differs" in result.state.message
@@ -44,5 +44,5 @@ def test_members_that_cannot_be_compared_are_defragmented_and_disarmed(monkeypat
 
     monkeypatch.setattr(PretendedClient, "member_list", silent)
     world = World([0.1, 0.1, 0.1], nospace=True)
-    result = timeless(Process(world, "one").sweep(patience=0.0).run())
-    assert (result.ending, result.state.defragmented, world.nospace) == (Ending.DONE, 3, False)
+    result = timeless(Process(world, "one").sweep(wait_limit_seconds=0.0).run())
+    assert (result.ending, result.state.defragmented, world.nospace) == (RunOutcome.DONE, 3, False)

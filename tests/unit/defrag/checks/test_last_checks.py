@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.vocabulary import LeaderTransfer
-from etcdmaint.defrag.record import Ending
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.record import RunOutcome
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import LeadershipLost
 from etcdmaint.etcd.types import DesiredMember
@@ -19,7 +19,7 @@ def test_a_follower_that_has_become_leader_hands_over_before_it_is_blocked():
     scene = Scene()
     scene.world.members[2].db_size *= 2
     scene.before("intent", lambda: setattr(scene.world, "leader", 2), takes=SLOW)
-    assert scene.run().ending is Ending.DONE
+    assert scene.run().ending is RunOutcome.DONE
     calls = [call for call in scene.writes if call in ("defragment", "move leader")]
     assert calls == ["defragment", "defragment", "move leader", "defragment"]
 
@@ -48,7 +48,7 @@ def test_a_former_holder_of_the_lock_does_not_disarm(tickets):
         scene.fill()
     scene.before("defragment", lambda: scene.world.set_nospace(True))
     scene.before("alarms", scene.lose_lock, when=lambda: scene.state.defragmented == 3)
-    assert scene.run().ending is Ending.ALARM_LEFT
+    assert scene.run().ending is RunOutcome.ALARM_LEFT
     assert "disarm" not in scene.writes
 
 
@@ -137,7 +137,7 @@ def test_nothing_is_sent_on_a_ticket_that_was_taken_over_while_the_process_stood
     scene.before(
         "confirm", scene.move_tickets, when=lambda: scene.state.defragmented == done, takes=700
     )
-    assert scene.run().ending is Ending.HELD
+    assert scene.run().ending is RunOutcome.HELD
     assert scene.writes == []
 
 
@@ -170,7 +170,7 @@ def test_nothing_is_written_while_a_desired_member_is_missing():
 
 def test_a_run_that_cannot_end_before_its_deadline_writes_nothing():
     scene = Scene()
-    assert scene.run(age=Timing().deadline_floor - 200).state.reason == "DeadlineExceeded"
+    assert scene.run(age_seconds=Timing().deadline_floor - 200).state.reason == "DeadlineExceeded"
     assert scene.writes == []
 
 
@@ -180,7 +180,7 @@ def test_a_member_that_has_caught_up_only_for_a_moment_is_waited_for():
     scene.before("refresh", when=lambda: first.count and now() > first.lags_until)
     scene.before("refresh", lambda: setattr(first, "lags_until", now() + 5))
     scene.before("defragment", when=lambda: now() > first.lags_until and first.count)
-    assert scene.run().ending is Ending.DONE
+    assert scene.run().ending is RunOutcome.DONE
     assert scene.writes.count("defragment") == 2
 
 
@@ -195,12 +195,12 @@ def test_a_member_whose_answer_was_lost_must_be_idle_more_than_once():
 
 def test_without_metrics_each_member_is_probed_for_a_compaction_only_once():
     scene = Scene(World([0.1] * 3, tells=False))
-    assert scene.run().ending is Ending.DONE
+    assert scene.run().ending is RunOutcome.DONE
     assert scene.writes.count("compact") == 3
 
 
 def test_a_run_that_has_ended_asks_nothing():
     scene = Scene()
-    scene.run(rule=Rule(members=frozenset({"m2"})))
+    scene.run(rule=DefragRule(members=frozenset({"m2"})))
     scene.world.awaited.clear()
-    assert (scene.run().ending, scene.world.awaited) == (Ending.DONE, [])
+    assert (scene.run().ending, scene.world.awaited) == (RunOutcome.DONE, [])

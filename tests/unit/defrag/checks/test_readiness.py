@@ -7,9 +7,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.vocabulary import MemberOutcome, MemberRole
-from etcdmaint.defrag.checks.checklist import READY
-from etcdmaint.defrag.checks.context import Candidate, run_checks
-from etcdmaint.defrag.cluster.inputs import MemberInputs, TransferInputs
+from etcdmaint.defrag.checks.checklist import MEMBER_IS_READY
+from etcdmaint.defrag.checks.context import MemberCheckContext, run_checks
+from etcdmaint.defrag.cluster.inputs import QuotaCheckInputs, TransferInputs
 from etcdmaint.health.leadership.leases import LeaseSample
 from tests.unit.defrag.interference import Scene
 from tests.unit.defrag.pretended import now, timeless
@@ -22,20 +22,25 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
         assert now() < 60, "the leases are watched without end"
         await scene.sleep(0.01)
         seen = replace(lease, age_at_renewal=20) if now() >= renewed_after else lease
-        return TransferInputs(leases=LeaseSample((seen,)), blocked=20, watched=now())
+        return TransferInputs(
+            leases=LeaseSample((seen,)), blocked_seconds=20, watched_seconds=now()
+        )
 
     scene = Scene()
     scene.world.stopping = stopped
     lock = Mock(deps=scene.dependencies())
-    lock.view.first = None
-    lock.view.load.inputs.return_value = MemberInputs(
-        name="m1", expected=20, **sizes(83, 55), **moment
+    lock.cluster_view.first_healthy_observation = None
+    lock.cluster_view.write_load.quota_check_inputs.return_value = QuotaCheckInputs(
+        name="m1", expected_defrag_seconds=20, **sizes(83, 55), **moment
     )
-    it = Candidate(lock, turns=None)
+    it = MemberCheckContext(lock, turns=None)
     it.leadership.observe = observe
-    it.compactions.wait_left = AsyncMock(return_value=None)
-    it.seen, it.row = with_status(1), Mock(outcome=MemberOutcome.PENDING, role=MemberRole.LEADER)
-    result = await run_checks(READY, it)
+    it.compactions.wait_seconds_left = AsyncMock(return_value=None)
+    it.observation, it.row = (
+        with_status(1),
+        Mock(outcome=MemberOutcome.PENDING, role=MemberRole.LEADER),
+    )
+    result = await run_checks(MEMBER_IS_READY, it)
     return action_of(result), result.reason, round(now())
 
 
@@ -45,8 +50,8 @@ TABLE = {
     "kept alive": ({"renewed_after": 1.5}, ("MOVE_LEADER", "", 2)),
     "keys that fit": ({"lease": replace(YOUNG, size=POINT / 100)}, ("MOVE_LEADER", "", 0)),
     "stopped": ({"stopped": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
-    "NOSPACE": ({"full": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
-    "the plan of a rescue": ({"full": True, "dry_run": True}, ("BEGIN", "", 0)),
+    "NOSPACE": ({"nospace_armed": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
+    "the plan of a rescue": ({"nospace_armed": True, "dry_run": True}, ("BEGIN", "", 0)),
 }
 
 

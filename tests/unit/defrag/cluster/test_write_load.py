@@ -7,8 +7,8 @@ import pytest
 
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.admission import RunQueue
-from etcdmaint.defrag.rule import Rule
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.rule import DefragRule
+from etcdmaint.defrag.runner import Runner
 from tests.unit.defrag.pretended import MIB, PretendedCluster, Process, Rival, World, now, timeless
 
 
@@ -37,10 +37,10 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, waits_un
         process.on_record = on_record
         deps = replace(
             process.dependencies(**request),
-            holds_burst=lambda: burst[0] <= now() < burst[1],
-            waits_for_writes=lambda: now() < waits_until,
+            is_in_write_burst=lambda: burst[0] <= now() < burst[1],
+            may_wait_for_fewer_writes=lambda: now() < waits_until,
         )
-        result = await Sweep(deps, connect=process.connect).run()
+        result = await Runner(deps, connect=process.connect).run()
         await asyncio.gather(*world.working)
         return result.state
 
@@ -81,7 +81,8 @@ def test_it_waits_while_the_writes_of_a_minute_do_not_fit(rate, waited):
 
 
 @pytest.mark.parametrize(
-    "scene", [{"nospace": True}, {"dry_run": True}, {"rule": Rule(free_space_above=1000 * MIB)}]
+    "scene",
+    [{"nospace": True}, {"dry_run": True}, {"rule": DefragRule(free_space_above=1000 * MIB)}],
 )
 def test_it_does_not_wait_if_etcd_is_full_or_no_member_would_be_touched(scene):
     state, _, waits = play(rate=100, burst=(0, 600), waits_for_room=True, **scene)
@@ -102,9 +103,9 @@ def test_a_persons_run_goes_past_a_policys_run_that_waits_between_two_members():
         world, queue = World([30.0] * 3), RunQueue()
         process, person = Process(world, "1"), Rival(world, "1")
         deps = replace(
-            process.dependencies(waits_for_room=True), holds_burst=lambda: 10 < now() < 600
+            process.dependencies(waits_for_room=True), is_in_write_burst=lambda: 10 < now() < 600
         )
-        waiting = asyncio.create_task(Sweep(deps, queue=queue, connect=process.connect).run())
+        waiting = asyncio.create_task(Runner(deps, queue=queue, connect=process.connect).run())
         await asyncio.sleep(100)
         own = await person.sweep(queue=queue, name="a/own", uid="own", created="2").run()
         assert (own.state.defragmented, now() < 200) == (2, True)
@@ -127,9 +128,10 @@ def watch(page, *, burst=False):
         process = Process(world, "1", cluster=Changing)
         process.on_turn = lambda turn: turn.row.in_flight and began.append(now())
         deps = replace(
-            process.dependencies(waits_for_room=True), holds_burst=lambda: burst and now() < 100
+            process.dependencies(waits_for_room=True),
+            is_in_write_burst=lambda: burst and now() < 100,
         )
-        await Sweep(deps, connect=process.connect).run()
+        await Runner(deps, connect=process.connect).run()
 
     timeless(main())
     assert len(began) == 3

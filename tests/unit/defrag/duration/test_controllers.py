@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.vocabulary import LeaderTransfer
-from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.defrag.member.turns import TURNS_KEY, encode
 from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.etcd.types import KeyValue
@@ -81,7 +81,7 @@ def test_an_enforced_deadline_is_a_limit_unless_etcd_is_full_or_max_turn_is_set(
 
 @pytest.mark.parametrize(("nospace", "tried"), [(True, 1), (False, 0)])
 def test_a_restart_at_the_deadline_does_not_block_a_rescue(nospace, tried):
-    restart = Turn(member_id=1, size=10**9, seconds=12, finished_at=BEGINNING, restarted=True)
+    restart = PastTurn(member_id=1, size=10**9, seconds=12, finished_at=BEGINNING, restarted=True)
     assert run(20, Probes(), K3S, nospace=nospace, kept=[restart])[0].defragmented == tried
 
 
@@ -103,4 +103,4 @@ def test_a_dry_run_says_when_only_the_assumed_rate_keeps_the_deadline():
     assert not noted(dry_run=False)
     assert not noted(probes=Probes(), keys=[b"/service/pg/leader"])
     assert not noted(probes=replace(STACKED, renew_deadline=math.inf))
-    assert not noted(kept=[Turn(member_id=1, size=10**9, seconds=12, finished_at=BEGINNING)])
+    assert not noted(kept=[PastTurn(member_id=1, size=10**9, seconds=12, finished_at=BEGINNING)])

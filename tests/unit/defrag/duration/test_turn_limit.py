@@ -12,15 +12,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint.defrag.duration.turn_limit import (
-    Budget,
-    Prediction,
-    Turn,
+    PastTurn,
+    TurnBudget,
+    TurnPrediction,
     budget_of,
     counts_when_full,
+    last_restart_of,
     predict,
-    refusal,
-    restart_of,
-    still_valid,
+    recent_turns,
+    why_turn_is_refused,
 )
 from etcdmaint.defrag.member.turns import decode, encode, with_turn
 from etcdmaint.etcd.target import ControllerDeadline
@@ -31,8 +31,8 @@ NOW = datetime(2026, 12, 17, 3, 0, tzinfo=UTC)
 KUBEADM = Probe(owner="Pod kube-system/etcd-a", period=10, failures=8)
 
 
-def turn(size: int, seconds: float, **changes: object) -> Turn:
-    made = Turn(member_id=1, size=size, seconds=seconds, finished_at=NOW)
+def turn(size: int, seconds: float, **changes: object) -> PastTurn:
+    made = PastTurn(member_id=1, size=size, seconds=seconds, finished_at=NOW)
     return replace(made, **changes)
 
 
@@ -53,12 +53,12 @@ def test_a_probe_allows_silence_until_its_last_failure(probe: Probe, seconds: fl
 @pytest.mark.parametrize(
     ("probes", "max_turn", "budget"),
     [
-        (Probes(), None, Budget()),
-        (Probes(liveness_probes=()), None, Budget(math.inf)),
+        (Probes(), None, TurnBudget()),
+        (Probes(liveness_probes=()), None, TurnBudget(math.inf)),
         (
             Probes(liveness_probes=(KUBEADM,)),
             None,
-            Budget(71, "the liveness probe of Pod kube-system/etcd-a"),
+            TurnBudget(71, "the liveness probe of Pod kube-system/etcd-a"),
         ),
         (
             Probes(
@@ -68,14 +68,14 @@ def test_a_probe_allows_silence_until_its_last_failure(probe: Probe, seconds: fl
                 )
             ),
             None,
-            Budget(21, "the liveness probe of Pod kube-system/kube-apiserver-a"),
+            TurnBudget(21, "the liveness probe of Pod kube-system/kube-apiserver-a"),
         ),
-        (Probes(liveness_probes=(KUBEADM,)), 600.0, Budget(600, "spec.maxTurn")),
-        (Probes(), 5.0, Budget(5, "spec.maxTurn")),
+        (Probes(liveness_probes=(KUBEADM,)), 600.0, TurnBudget(600, "spec.maxTurn")),
+        (Probes(), 5.0, TurnBudget(5, "spec.maxTurn")),
     ],
 )
 def test_the_shortest_probe_counts_and_max_turn_before_it(
-    probes: Probes, max_turn: float | None, budget: Budget
+    probes: Probes, max_turn: float | None, budget: TurnBudget
 ) -> None:
     assert budget_of(probes, max_turn, "spec.maxTurn") == budget
 
@@ -106,10 +106,10 @@ SLOW = turn(400 * MB, 100.0)
     ],
 )
 def test_a_turn_is_predicted_from_the_turns_before_it(
-    run: list[Turn], kept: list[Turn], seconds: float, assumed: bool
+    run: list[PastTurn], kept: list[PastTurn], seconds: float, assumed: bool
 ) -> None:
     """500 MB in use on member 1."""
-    assert predict(1, 500 * MB, run, kept) == Prediction(pytest.approx(seconds), assumed)
+    assert predict(1, 500 * MB, run, kept) == TurnPrediction(pytest.approx(seconds), assumed)
 
 
 def test_a_rate_that_is_assumed_is_called_so() -> None:
@@ -120,7 +120,7 @@ def test_a_rate_that_is_assumed_is_called_so() -> None:
 def test_a_turn_tells_nothing_after_thirty_days() -> None:
     old = turn(1, 1.0, finished_at=NOW - timedelta(days=30))
     wrong = turn(1, 1.0, finished_at=NOW + timedelta(days=365))
-    assert still_valid([old, SLOW, wrong], NOW) == (SLOW,)
+    assert recent_turns([old, SLOW, wrong], NOW) == (SLOW,)
 
 
 RESTART = turn(400 * MB, 123.0, restarted=True, budget=71.0)
@@ -150,10 +150,12 @@ UNKNOWN = replace(RESTART, budget=None)
     ],
 )
 def test_a_turn_that_is_expected_to_be_too_long_is_refused(
-    seconds: float, budget: float | None, restart: Turn | None, reason: str
+    seconds: float, budget: float | None, restart: PastTurn | None, reason: str
 ) -> None:
     """1.5 times the expected time must fit."""
-    refused = refusal(Prediction(seconds), Budget(budget, "the probe"), restart, "spec.maxTurn")
+    refused = why_turn_is_refused(
+        TurnPrediction(seconds), TurnBudget(budget, "the probe"), restart, "spec.maxTurn"
+    )
     assert (refused[0] if refused else "") == reason
     if refused:
         assert "spec.maxTurn" in refused[1]
@@ -162,7 +164,7 @@ def test_a_turn_that_is_expected_to_be_too_long_is_refused(
 
 class TestWhatIsKept:
     def test_the_last_five_that_tell_the_rate_and_one_restart_a_member(self) -> None:
-        kept: tuple[Turn, ...] = ()
+        kept: tuple[PastTurn, ...] = ()
         for day in range(40):
             when = NOW + timedelta(days=day)
             kept = with_turn(kept, turn(200 * MB, 1.0, finished_at=when))
@@ -175,12 +177,12 @@ class TestWhatIsKept:
 
     def test_a_member_that_was_defragmented_since_has_no_restart_any_more(self) -> None:
         kept = with_turn(with_turn((), RESTART), turn(MB, 1.0))
-        assert restart_of(1, kept) is None
+        assert last_restart_of(1, kept) is None
 
     def test_it_is_read_as_it_was_written(self) -> None:
         """A protocol between the operator and the command line."""
         kept = (SLOW, RESTART, UNKNOWN, replace(RESTART, budget=math.inf))
-        kept += (replace(RESTART, doubtful=True, repeated=True),)
+        kept += (replace(RESTART, restart_is_unexplained=True, restart_is_repeated=True),)
         assert decode(encode(kept)) == kept
 
     @given(
@@ -238,4 +240,7 @@ RKE2 = Probes(liveness_probes=(Probe(owner="Pod etcd", period=10, failures=8),),
 def test_only_a_restart_that_a_probe_has_caused_keeps_a_full_etcd_read_only(
     doubtful, probes, controllers, counts
 ):
-    assert counts_when_full(replace(RESTART, doubtful=doubtful), probes, controllers) == counts
+    assert (
+        counts_when_full(replace(RESTART, restart_is_unexplained=doubtful), probes, controllers)
+        == counts
+    )

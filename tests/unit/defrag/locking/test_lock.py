@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint.defrag.locking import lock
-from etcdmaint.defrag.locking.lock import LockValue, is_dead, process_holder, shown
+from etcdmaint.defrag.locking.lock import LockValue, format_holder, is_dead, process_holder
 
 
 def test_the_value_survives_a_round_trip() -> None:
@@ -57,8 +57,8 @@ def test_json_that_is_no_lock_is_held_by_an_unknown_client(data: bytes) -> None:
 def test_this_process_is_not_dead() -> None:
     holder = process_holder()
     assert not is_dead(holder)
-    assert f"process {os.getpid()}" in shown(holder)
-    assert "boot=" not in shown(holder)
+    assert f"process {os.getpid()}" in format_holder(holder)
+    assert "boot=" not in format_holder(holder)
 
 
 def test_a_process_of_this_machine_that_is_gone_is_dead() -> None:
@@ -78,8 +78,8 @@ def test_a_reused_process_number_is_told_by_its_start() -> None:
 def test_a_lock_blocks_others_only_while_its_holder_lives() -> None:
     alive = LockValue(holder=process_holder(), epoch="1")
     dead = LockValue(holder=re.sub(r"start=\d+", "start=1", alive.holder), epoch="1")
-    assert lock.blocked_by(lock.HeldLock(alive, 1, 1), "ann@far", "uid") == alive
-    assert lock.blocked_by(lock.HeldLock(dead, 1, 1), "ann@far", "uid") is None
+    assert lock.blocking_lock_value(lock.HeldLock(alive, 1, 1), "ann@far", "uid") == alive
+    assert lock.blocking_lock_value(lock.HeldLock(dead, 1, 1), "ann@far", "uid") is None
 
 
 @pytest.mark.parametrize(("field", "other"), [("boot", "00000000"), ("pidns", "1")])

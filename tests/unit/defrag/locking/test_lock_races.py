@@ -11,9 +11,9 @@ from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.locking.lock import LockValue, delete_if
 from etcdmaint.defrag.locking.tickets import TicketLock, refill
 from etcdmaint.defrag.member.turns import TURNS_KEY
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.run import Timing
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.errors import LeadershipLost, LockHeld, LockLost, SpaceExceeded
 from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue
 from tests.unit.defrag.interference import Scene
@@ -35,7 +35,7 @@ def holder(scene):
 def test_a_lock_that_another_client_has_just_taken_is_not_overwritten():
     scene = Scene()
     scene.before("txn", scene.lose_lock)
-    assert scene.run().ending is Ending.HELD
+    assert scene.run().ending is RunOutcome.HELD
     assert scene.writes == ["txn", "revoke"]
     assert holder(scene) == "ann@far"
 
@@ -54,7 +54,7 @@ def test_no_lock_is_taken_beside_a_ticket_that_another_client_has_just_taken():
     scene.fill()
     scene.world.nospace = False
     scene.before("txn", lambda: scene.move_tickets(1))
-    assert scene.run().ending is Ending.HELD
+    assert scene.run().ending is RunOutcome.HELD
     assert LOCK_KEY not in scene.world.keys
 
 
@@ -64,9 +64,9 @@ def test_only_the_lock_that_was_read_is_broken_however_long_the_run_waits():
     async def main():
         scene.world.hold_lock("bob@far")
         scene.before("txn", scene.lose_lock)
-        return await scene.sweep(break_lock=True, patience=5.0).run()
+        return await scene.sweep(break_lock=True, wait_limit_seconds=5.0).run()
 
-    assert timeless(main()).ending is Ending.HELD
+    assert timeless(main()).ending is RunOutcome.HELD
     assert (holder(scene), scene.writes) == ("ann@far", ["txn"])
 
 
@@ -77,7 +77,7 @@ def test_a_lock_that_is_lost_just_before_a_write_is_left_to_its_new_holder(after
         member.db_size, member.in_use = 1800 * MIB, 600 * MIB
     scene.before(after)
     scene.before("txn", scene.lose_lock)
-    assert scene.run().ending is Ending.HELD
+    assert scene.run().ending is RunOutcome.HELD
     assert (holder(scene), scene.writes) == ("ann@far", ["txn"])
     assert TURNS_KEY not in scene.world.keys
 
@@ -133,8 +133,8 @@ def test_the_cluster_stays_held_while_a_member_may_be_at_work(tickets):
     lock = TicketLock(scene, Timing())
 
     async def main():
-        deps = scene.dependencies(age=2400.0)
-        await Sweep(deps, connect=scene.connect, tickets=lock).run()
+        deps = scene.dependencies(age_seconds=2400.0)
+        await Runner(deps, connect=scene.connect, tickets=lock).run()
         await lock.release_once(client(scene))
         return scene.world.lock() or (await lock.read(client(scene))).held
 
@@ -166,7 +166,7 @@ def test_a_ticket_that_was_taken_over_is_neither_renewed_nor_given_back(call):
 def test_an_automatic_client_never_goes_without_a_ticket():
     scene = Scene(World([0.1] * 3, nospace=True))
     lock = TicketLock(scene, Timing(), automatic=True)
-    sweep = Sweep(scene.dependencies(patience=0.0), connect=scene.connect, tickets=lock)
+    sweep = Runner(scene.dependencies(wait_limit_seconds=0.0), connect=scene.connect, tickets=lock)
     assert timeless(sweep.run()).state.reason == LockHeld.reason
     with pytest.raises(LockLost):
         timeless(lock.renew(client(scene)))
@@ -187,7 +187,7 @@ def test_the_takeover_time_is_not_shortened_after_another_client(other):
             scene.move_tickets(1)
         else:
             await refill(client(scene), 900.0, timeout=5)
-        return (await slow).takeover
+        return (await slow).takeover_seconds
 
     assert timeless(main()) == (600 if other == "takes a ticket" else 900)
 
@@ -223,7 +223,7 @@ def test_a_lock_can_be_broken_on_such_an_etcd(monkeypatch):
     monkeypatch.setattr(PretendedClient, "txn", AsyncMock(side_effect=SpaceExceeded("NOSPACE")))
     monkeypatch.setattr(PretendedClient, "delete_range", delete, raising=False)
     scene.before("status", scene.lose_lock)
-    assert scene.run(break_lock=True).ending is Ending.DONE
+    assert scene.run(break_lock=True).ending is RunOutcome.DONE
 
 
 def test_no_member_is_asked_whose_mark_was_not_written():
@@ -262,5 +262,5 @@ def test_no_lock_is_taken_beside_tickets_that_were_written_and_taken_meanwhile()
     other.fill()
     other.move_tickets(1)
     scene.before("txn", lambda: scene.world.keys.update(other.world.keys))
-    assert scene.run().ending is Ending.HELD
+    assert scene.run().ending is RunOutcome.HELD
     assert LOCK_KEY not in scene.world.keys

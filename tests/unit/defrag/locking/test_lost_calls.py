@@ -3,8 +3,8 @@
 import pytest
 
 from etcdmaint.api.vocabulary import LOCK_KEY
-from etcdmaint.defrag.locking.tickets import SUPPLY, TicketLock, refill
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.locking.tickets import FULL_TICKET_COUNT, TicketLock, refill
+from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdError, RPCTimeout
 from tests.unit.defrag.lost_calls import LOST, other_client, writes
@@ -20,8 +20,8 @@ async def command(faults, *, full, broken):
     elif broken == "ticket":
         await TicketLock(Rival(world, "gone"), Timing()).take(other, found)
     world.nospace, world.awaits, world.faults = full, 0, faults
-    result = await Process(world, "1").sweep(patience=0.0, break_lock=bool(broken)).run()
-    if result.ending is Ending.DONE:
+    result = await Process(world, "1").sweep(wait_limit_seconds=0.0, break_lock=bool(broken)).run()
+    if result.ending is RunOutcome.DONE:
         assert (world.lock(), world.ticket_holder, world.nospace) == (None, None, False)
         assert (result.state.defragmented, world.leader) == (2, 2)
         assert "expires" not in result.state.message
@@ -60,7 +60,9 @@ def test_a_write_of_the_lock_that_arrives_after_its_timeout_does_not_lose_the_lo
 
         monkeypatch.setattr(PretendedClient, "txn", delayed)
         world = World([1.0, 1.0])
-        assert (await Process(world, "1").sweep(patience=0.0).run()).ending is Ending.DONE
+        assert (
+            await Process(world, "1").sweep(wait_limit_seconds=0.0).run()
+        ).ending is RunOutcome.DONE
         assert len(sent) > late
         assert world.lock() is None
 
@@ -79,8 +81,8 @@ def test_a_repeated_break_leaves_the_lock_of_whoever_came_later(monkeypatch):
     async def main():
         world.hold_lock("ann@far")
         monkeypatch.setattr(PretendedClient, "txn", overtaken)
-        result = await Process(world, "1").sweep(patience=0.0, break_lock=True).run()
-        assert (result.ending, world.lock().holder) == (Ending.HELD, "bob@near")
+        result = await Process(world, "1").sweep(wait_limit_seconds=0.0, break_lock=True).run()
+        assert (result.ending, world.lock().holder) == (RunOutcome.HELD, "bob@near")
 
     timeless(main())
 
@@ -107,7 +109,7 @@ def test_a_refill_that_was_cut_off_is_completed_by_the_next(fault):
             with pytest.raises(EtcdError):
                 await refill(other_client(world), 120, timeout=5)
         found = await refill(other_client(world), 120, timeout=5)
-        assert (found.count, found.held) == (SUPPLY, False)
+        assert (found.count, found.held) == (FULL_TICKET_COUNT, False)
         return world
 
     for at in writes(timeless(main({}))):

@@ -14,7 +14,13 @@ import pytest
 
 from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.defrag.locking.retry import Retry
-from etcdmaint.defrag.locking.tickets import HOLD_MARK, RESERVE, TICKETS_KEY, TicketLock, Tickets
+from etcdmaint.defrag.locking.tickets import (
+    HOLD_BELOW_TICKETS,
+    TICKETS_KEY,
+    TICKETS_RESERVED_FOR_PERSON,
+    TicketLock,
+    Tickets,
+)
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ConnectionLost, LockHeld, LockLost, SpaceExceeded
 from etcdmaint.etcd.types import Header, KeyValue, RangeResult, TxnResult
@@ -85,9 +91,9 @@ class Client(FakeClock):
 
     async def take(self, *, break_lock=False):
         self.breaking = break_lock
-        found = await self.lock.free(self, break_lock=break_lock)
+        found = await self.lock.require_free(self, break_lock=break_lock)
         self.breaking = False
-        if not self.lock.suffice(found):
+        if not self.lock.has_enough_tickets(found):
             raise LockHeld("too few tickets")
         await self.lock.take(self, found)
 
@@ -258,7 +264,10 @@ def with_an_unanswered_renewal(supply=128):
     return client
 
 
-@pytest.mark.parametrize(("supply", "later"), [(128, TAKEOVER), (HOLD_MARK + RESERVE + 7, 0)])
+@pytest.mark.parametrize(
+    ("supply", "later"),
+    [(128, TAKEOVER), (HOLD_BELOW_TICKETS + TICKETS_RESERVED_FOR_PERSON + 7, 0)],
+)
 def test_a_renewal_is_not_adopted_after_the_takeover_time_or_from_the_reserve(supply, later):
     client = with_an_unanswered_renewal(supply)
     client.time += later

@@ -8,11 +8,11 @@ import pytest
 from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.defrag.checks import quota
 from etcdmaint.defrag.checks.result import Verdict
-from etcdmaint.defrag.cluster.inputs import FileGrowth, MemberInputs
+from etcdmaint.defrag.cluster.inputs import FileGrowth, QuotaCheckInputs
 from etcdmaint.defrag.notes import NoteReason
-from etcdmaint.defrag.presence import Presence
-from etcdmaint.defrag.rule import MemberSizes, Rule
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.presence import MemberPresence
+from etcdmaint.defrag.rule import DefragRule, MemberSizes
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.health.leadership.leases import LeaseSample
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedCluster, Process, World, now, timeless
 
@@ -44,9 +44,9 @@ class Uncounted(Process):
 
     def run(self, *, rescue=False, **request):
         async def play():
-            deps = self.dependencies(**{"patience": 0.0, **request})
-            deps = replace(deps, presence=Presence(self, 60) if rescue else None)
-            return (await Sweep(deps, connect=self.connect).run()).state
+            deps = self.dependencies(**{"wait_limit_seconds": 0.0, **request})
+            deps = replace(deps, presence=MemberPresence(self, 60) if rescue else None)
+            return (await Runner(deps, connect=self.connect).run()).state
 
         return timeless(play())
 
@@ -91,7 +91,7 @@ def test_a_member_that_is_not_due_is_not_waited_for():
 def test_a_member_begins_once_its_backup_has_ended(member):
     scene = Uncounted({member: (0, 70)})
     state = scene.run()
-    assert (state.defragmented, state.noted(NoteReason.POSSIBLE_BACKUP)) == (3, [])
+    assert (state.defragmented, state.note_texts_for(NoteReason.POSSIBLE_BACKUP)) == (3, [])
     assert 70 < scene.began[member] < 75
 
 
@@ -110,7 +110,10 @@ def losing(first, last):
 def test_a_lost_page_ends_no_wait(first):
     scene = Uncounted({2: (0.3, 80)})
     scene.cluster = losing(first, 13)
-    assert (scene.run().noted(NoteReason.POSSIBLE_BACKUP), 80 < scene.began[2] < 85) == ([], True)
+    assert (scene.run().note_texts_for(NoteReason.POSSIBLE_BACKUP), 80 < scene.began[2] < 85) == (
+        [],
+        True,
+    )
 
 
 def test_a_page_that_stays_away_ends_the_wait_at_its_bound_with_a_warning():
@@ -133,7 +136,11 @@ def test_constant_lists_at_every_member_cost_one_wait_and_a_warning():
     state = scene.run()
     assert state.defragmented == 3
     assert LIMIT < min(scene.began.values()) < max(scene.began.values()) < LIMIT + 15
-    assert scene.events.count("PossibleBackup") == len(state.noted(NoteReason.POSSIBLE_BACKUP)) == 1
+    assert (
+        scene.events.count("PossibleBackup")
+        == len(state.note_texts_for(NoteReason.POSSIBLE_BACKUP))
+        == 1
+    )
 
 
 @pytest.mark.parametrize(("size", "seconds"), [(2000, 30 + 2000 * MIB / 10e6), (8000, 300)])
@@ -164,7 +171,7 @@ def test_a_pause_does_not_count_as_waiting():
         return replace(running, pause_message="by an annotation" if 10 < now() < 500 else "")
 
     scene.look = look
-    scene.run(patience=None)
+    scene.run(wait_limit_seconds=None)
     assert scene.began[2] > 500 + LIMIT - 15
 
 
@@ -176,7 +183,7 @@ def test_the_time_without_a_place_does_not_count_as_waiting():
         return scene.target
 
     scene.look = look
-    scene.run(patience=None)
+    scene.run(wait_limit_seconds=None)
     assert scene.began[2] > 500 + LIMIT - 15
 
 
@@ -201,7 +208,7 @@ def test_a_short_turn_keeps_leadership_once_a_backup_is_ruled_out(
     )
     scene = Uncounted(reads, nospace=nospace)
     scene.world.resize(100 * MIB, 10 * MIB)
-    state = scene.run(leader_transfer=LeaderTransfer.AUTO, rule=Rule(all=True))
+    state = scene.run(leader_transfer=LeaderTransfer.AUTO, rule=DefragRule(all=True))
     assert (state.defragmented, scene.world.awaited.count("move leader")) == (3, transfers)
 
 
@@ -216,8 +223,8 @@ def test_nospace_ends_the_wait():
 @pytest.mark.parametrize(("rate", "verdict"), [(0.1, Verdict.WAIT), (1, Verdict.GO)])
 def test_a_file_that_would_fill_meanwhile_ends_the_wait(rate, verdict):
     file = FileGrowth(100 * MIB, 900 * MIB, rate * MIB)
-    it = MemberInputs(
-        name="m", sizes=MemberSizes(QUOTA - 100 * MIB, 1000 * MIB, QUOTA), files=(file,)
+    it = QuotaCheckInputs(
+        name="m", sizes=MemberSizes(QUOTA - 100 * MIB, 1000 * MIB, QUOTA), voter_file_growth=(file,)
     )
     assert quota.check_open_read(it, 200, is_shown=True).verdict is verdict
 
@@ -228,7 +235,7 @@ def test_the_waits_cost_no_member_its_turn_before_the_deadline():
     scene.world.resize(8000 * MIB, 100 * MIB)
     for member in scene.world.members.values():
         member.reads = 60.0
-    assert scene.run(age=3600 - 3 * 360 - 5).defragmented == 3
+    assert scene.run(age_seconds=3600 - 3 * 360 - 5).defragmented == 3
 
 
 @pytest.mark.parametrize(("counted", "calls"), [((), 6), ((2,), 5), ((1, 2, 3), 3)])
@@ -247,5 +254,5 @@ def test_a_long_turn_is_judged_without_a_backup_once_that_is_ruled_out(monkeypat
     )
     scene = Uncounted({}, takes=8.0)
     scene.world.resize(1700 * MIB, 1200 * MIB)
-    scene.run(leader_transfer=LeaderTransfer.AUTO, rule=Rule(all=True))
+    scene.run(leader_transfer=LeaderTransfer.AUTO, rule=DefragRule(all=True))
     assert judged[-1].metrics_show_snapshots

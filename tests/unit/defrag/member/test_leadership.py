@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.defrag.cluster.write_load import WriteLoad
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.errors import ConnectionLost, RPCTimeout
 from etcdmaint.etcd.metrics import DurationHistogram
 from etcdmaint.health.leadership.lease_sample import LeaseSampler
@@ -82,7 +82,7 @@ def test_after_three_the_leader_is_defragmented_in_place_with_one_warning(scene,
 
 def test_no_attempt_follows_while_a_member_is_down(scene):
     scene.on_fault = lambda: setattr(scene.world.members[3], "stopped", True)
-    assert scene.run(RESET).ending is Ending.FAILED
+    assert scene.run(RESET).ending is RunOutcome.FAILED
     assert (scene.targets, scene.world.members[1].asked) == ([2], 0)
 
 
@@ -161,8 +161,8 @@ def test_pages_that_expired_keys_have_just_freed_are_room_for_the_leaders_file()
         load = WriteLoad(process.dependencies())
         for file, free in (1700, 40), (1710, 40), (1720, 40), (1720, 40 + expired):
             sizes = {"db_size": file * MIB, "db_size_in_use": (file - free) * MIB}
-            load.note(with_status(1, **sizes, db_size_quota=2048 * MIB))
+            load.add_observation(with_status(1, **sizes, db_size_quota=2048 * MIB))
             await process.sleep(20 / 3)
-        return load.file_full_in(process.target, 1)
+        return load.seconds_until_file_full(process.target, 1)
 
     assert [timeless(full_in(each)) for each in (0, 600)] == pytest.approx([328, 928], rel=0.01)

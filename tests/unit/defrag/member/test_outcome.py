@@ -8,9 +8,9 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.defrag.locking.lock import LockValue
-from etcdmaint.defrag.member.outcome import Resolution, weigh
+from etcdmaint.defrag.member.outcome import Resolution, infer_outcome
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow
-from etcdmaint.defrag.rule import MemberSizes, Rule
+from etcdmaint.defrag.rule import DefragRule, MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
 from tests.unit.defrag.pretended import Process, World, timeless
 
@@ -52,34 +52,42 @@ def test_etcds_own_count_goes_before_the_size_of_the_file(
     resolution: Resolution,
 ) -> None:
     assert (
-        weigh(ROW, before, metrics, sizes, Rule(), marked=True, failure=None).resolution
+        infer_outcome(
+            ROW, before, metrics, sizes, DefragRule(), marked=True, failure=None
+        ).resolution
         is resolution
     )
 
 
 def test_a_file_that_has_shrunk_refutes_a_lock_that_names_nobody() -> None:
     """NOSPACE may have kept the lock from being marked, and be gone by now."""
-    found = weigh(ROW, UNMARKED, counting(5), SHRUNK, Rule(all=True), marked=True, failure=None)
+    found = infer_outcome(
+        ROW, UNMARKED, counting(5), SHRUNK, DefragRule(all=True), marked=True, failure=None
+    )
     assert found.resolution is Resolution.INFERRED
 
 
 def test_a_file_that_has_shrunk_counts_although_pages_are_free_again() -> None:
     """A member that was defragmented is not asked again, nor called failed."""
     again = MemberSizes(300 * MIB, 100 * MIB, None)
-    found = weigh(ROW, MARKED, None, again, Rule(all=True), marked=True, failure=None)
+    found = infer_outcome(ROW, MARKED, None, again, DefragRule(all=True), marked=True, failure=None)
     assert found.resolution is Resolution.INFERRED
 
 
 def test_a_lock_that_could_not_be_marked_proves_nothing() -> None:
     metrics = counting(0, restarted=True)
     assert (
-        weigh(ROW, UNMARKED, metrics, FULL, Rule(), marked=False, failure=None).resolution
+        infer_outcome(
+            ROW, UNMARKED, metrics, FULL, DefragRule(), marked=False, failure=None
+        ).resolution
         is Resolution.RESTARTED
     )
 
 
 def test_a_restart_after_the_mark_is_seen() -> None:
-    found = weigh(ROW, MARKED, counting(0, restarted=True), FULL, Rule(), marked=True, failure=None)
+    found = infer_outcome(
+        ROW, MARKED, counting(0, restarted=True), FULL, DefragRule(), marked=True, failure=None
+    )
     assert found.resolution is Resolution.RESTARTED
 
 

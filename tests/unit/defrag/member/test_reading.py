@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.defrag.member.turns import TURNS_KEY, decode
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.errors import ConnectionLost, PermissionDenied
 from tests.unit.defrag.pretended import (
     MIB,
@@ -54,7 +54,7 @@ def test_only_a_member_that_is_due_reads_and_the_leader_after_its_transfer():
 @pytest.mark.parametrize("seconds", [8, 320])
 def test_a_long_read_needs_no_patience_and_is_no_warning(tells, seconds):
     process = Process(evicted(seconds, tells=tells), "1")
-    assert timeless(process.sweep(patience=0.0).run()).state.defragmented == 3
+    assert timeless(process.sweep(wait_limit_seconds=0.0).run()).state.defragmented == 3
     assert process.events.count("ReadingFile") == 3
     assert "DefragDeferred" not in process.events
 
@@ -84,14 +84,14 @@ def test_a_call_that_always_fails_stops_nothing(monkeypatch, tells, error):
         raise error
 
     monkeypatch.setattr(PretendedClient, "hash", fail)
-    result, seconds = run(evicted(20, tells=tells), patience=0.0)
+    result, seconds = run(evicted(20, tells=tells), wait_limit_seconds=0.0)
     assert (result.state.defragmented, seconds < 20) == (3, True)
 
 
 @with_and_without_metrics
 def test_a_member_that_fails_during_the_read_holds_back_the_turn(tells):
     world = evicted(12, tells=tells)
-    run(world, lambda: setattr(world.members[1], "stopped", True), patience=0.0)
+    run(world, lambda: setattr(world.members[1], "stopped", True), wait_limit_seconds=0.0)
     assert set(calls(world)) == {"hash"}
 
 
@@ -99,7 +99,7 @@ def test_a_member_that_fails_during_the_read_holds_back_the_turn(tells):
 def test_a_stop_does_not_wait_for_the_read(tells):
     world = evicted(200, tells=tells)
     result, seconds = run(world, lambda: setattr(world, "stopping", True))
-    assert (result.ending, seconds < 12, set(calls(world))) == (Ending.STOPPED, True, {"hash"})
+    assert (result.ending, seconds < 12, set(calls(world))) == (RunOutcome.STOPPED, True, {"hash"})
 
 
 def test_a_member_keeps_its_place_although_its_read_has_cost_free_pages():
@@ -151,7 +151,7 @@ def test_a_wait_for_another_member_is_not_recorded_as_a_read(tells):
         await Process(world, "1").sweep().run()
         return decode(world.keys[TURNS_KEY].value)
 
-    assert [1 <= turn.read < 4 for turn in timeless(play())] == [True] * 3
+    assert [1 <= turn.cache_warmup_seconds < 4 for turn in timeless(play())] == [True] * 3
 
 
 @pytest.mark.parametrize(("volume", "reads"), [(4000, True), (2600, False)])

@@ -11,7 +11,7 @@ from etcdmaint.api.vocabulary import LeaderTransfer, SizeSource
 from etcdmaint.defrag.locking.tickets import refill
 from etcdmaint.defrag.member.turns import TURNS_KEY, decode
 from etcdmaint.defrag.record import RunState
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.types import KeyValue
@@ -43,7 +43,7 @@ async def run(world, probes, on_turn=None, **sizes):
     world.state = RunState()
     process = Process(world, str(now()), liveness=probes, on_turn=on_turn)
     process.target = replace(process.target, **sizes)
-    asked = {"rule": Rule(all=True), "leader_transfer": LeaderTransfer.NEVER}
+    asked = {"rule": DefragRule(all=True), "leader_transfer": LeaderTransfer.NEVER}
     result = await process.sweep(uid=process.epoch, **asked).run()
     return [row.reason or row.outcome for row in result.state.rows]
 
@@ -234,6 +234,6 @@ def test_a_takeover_time_that_is_far_too_long_is_corrected(stored, kept):
         world = cluster()
         client = PretendedClient(Process(world, "1"), world.members[1])
         await refill(client, stored, timeout=5)
-        return (await refill(client, 305, timeout=5)).takeover
+        return (await refill(client, 305, timeout=5)).takeover_seconds
 
     assert timeless(main()) == kept

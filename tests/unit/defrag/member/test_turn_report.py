@@ -123,10 +123,10 @@ def test_the_outcome_is_saved_before_controllers_are_looked_for(monkeypatch):
     world.resize(550_000_000, 50_000_000)
     saved = []
 
-    async def is_stored(_):
+    async def stores_control_plane(_):
         saved.append(world.state.defragmented)
         return True
 
-    monkeypatch.setattr(ControlPlaneFinder, "is_stored", is_stored)
+    monkeypatch.setattr(ControlPlaneFinder, "stores_control_plane", stores_control_plane)
     state = timeless(Process(world, "1", liveness=Probes()).sweep().run()).state
     assert (saved, EXITED in state.message) == ([1], True)

@@ -12,7 +12,13 @@ from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunPhase
 from etcdmaint.defrag.scheduling.decision import decide
-from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Sample, Situation
+from etcdmaint.defrag.scheduling.policy_record import (
+    ClusterSample,
+    NewRun,
+    PolicyInputs,
+    PolicyRun,
+    RunAttempt,
+)
 
 MIB = 1 << 20
 START = datetime(2026, 10, 1, tzinfo=UTC)
@@ -21,7 +27,7 @@ NIGHTLY = {"cron": "0 3 * * *"}
 
 def measured(
     at: datetime, *, db: int, used: int = 0, quota: int = 2048, no_space: bool = False
-) -> Sample:
+) -> ClusterSample:
     """One measurement of one voter; sizes in MiB."""
     member = ConnectionMember(
         member_id=1,
@@ -30,7 +36,7 @@ def measured(
         db_size_in_use=used * MIB,
         quota=quota * MIB,
     )
-    return Sample(taken_at=at, healthy=True, no_space=no_space, members=(member,))
+    return ClusterSample(taken_at=at, healthy=True, no_space=no_space, members=(member,))
 
 
 class World:
@@ -53,7 +59,7 @@ class World:
         self.ends: dict[str, float] = {}
         self.made: list[NewRun] = []
         self.told: list[PolicyResult] = []
-        self.samples: tuple[Sample, ...] = ()
+        self.samples: tuple[ClusterSample, ...] = ()
         self.answer: tuple[PolicyResult, str] = (PolicyResult.CREATED, "")
         self.room = True
         self.busy = False
@@ -113,7 +119,7 @@ class World:
                 status = {"completedAt": format_time(self.now), **self.result}
                 self.runs[name]["status"] = status
                 del self.ends[name]
-        attempt: Attempt | None = None
+        attempt: RunAttempt | None = None
         while True:
             decision = decide(self._situation(attempt))
             wanted = decision.status.model_copy(
@@ -131,33 +137,33 @@ class World:
             if wanted != self.obj.get("status"):
                 self.writes += 1
                 self.obj["status"] = wanted
-            if decision.told is not None:
-                self.told.append(decision.told.result)
-            for run in decision.expired:
+            if decision.attempt_to_report is not None:
+                self.told.append(decision.attempt_to_report.result)
+            for run in decision.expired_runs:
                 del self.runs[run.name]
-            if decision.run is None:
+            if decision.run_to_create is None:
                 return
             if (
                 result := self.answer[0]
-            ) is PolicyResult.CREATED and decision.run.name not in self.runs:
-                self.made.append(decision.run)
-                self.runs[decision.run.name] = {
+            ) is PolicyResult.CREATED and decision.run_to_create.name not in self.runs:
+                self.made.append(decision.run_to_create)
+                self.runs[decision.run_to_create.name] = {
                     "metadata": {"annotations": self.obj["metadata"].get("annotations", {})},
                     "spec": {"dryRun": EtcdDefragPolicy.parse(self.obj).dry_run},
                 }
-                self.ends[decision.run.name] = self.elapsed + self.lasts.total_seconds()
+                self.ends[decision.run_to_create.name] = self.elapsed + self.lasts.total_seconds()
             if killed_after_create:
                 return
-            attempt = Attempt(decision.run, result, self.answer[1])
+            attempt = RunAttempt(decision.run_to_create, result, self.answer[1])
 
-    def _situation(self, attempt: Attempt | None) -> Situation:
-        return Situation(
+    def _situation(self, attempt: RunAttempt | None) -> PolicyInputs:
+        return PolicyInputs(
             policy=EtcdDefragPolicy.parse(self.obj),
             generation=self.obj["metadata"]["generation"],
             status=self.status,
             now=self.now,
             runs=[
-                OwnRun(
+                PolicyRun(
                     name=name,
                     phase=RunPhase(run.get("status", {}).get("phase", "")),
                     ended=run.get("status", {}).get("completedAt", ""),
@@ -166,9 +172,9 @@ class World:
                 for name, run in self.runs.items()
             ],
             samples=self.samples,
-            busy=self.busy,
-            unmeasured=self.unmeasured,
-            room=self.room,
+            cluster_has_unfinished_run=self.busy,
+            measurement_overdue=self.unmeasured,
+            has_free_slot=self.room,
             refusal=self.refusal,
             attempt=attempt,
             cluster_fault=self.cluster_fault,

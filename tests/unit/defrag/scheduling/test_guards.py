@@ -10,7 +10,7 @@ from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause, RunPhase
 from etcdmaint.defrag.scheduling.decision import decide
-from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Situation
+from etcdmaint.defrag.scheduling.policy_record import NewRun, PolicyInputs, PolicyRun, RunAttempt
 from tests.unit.defrag.scheduling.policies import MIB, START, World, measured
 
 NOW = START + timedelta(hours=1)
@@ -37,7 +37,7 @@ def samples(*others, db=1900, used=1000, role=MemberRole.LEADER, **fields):
 def run(phase, name="a", *, dry=False, ended=1, members=()):
     end = ago(ended) if RunPhase(phase).is_terminal else ""
     status = {"phase": phase, "completedAt": end or None, "members": members}
-    return OwnRun(name, RunPhase(phase), end, {"spec": {"dryRun": dry}, "status": status})
+    return PolicyRun(name, RunPhase(phase), end, {"spec": {"dryRun": dry}, "status": status})
 
 
 def last(cause, phase="Complete", **fields):
@@ -53,7 +53,7 @@ def decided(spec=None, status=None, **facts):
     )
     stored = EtcdDefragPolicyStatus.model_validate(status or {})
     facts = {"samples": samples()} | facts
-    return decide(Situation(policy=policy, generation=1, status=stored, now=NOW, **facts))
+    return decide(PolicyInputs(policy=policy, generation=1, status=stored, now=NOW, **facts))
 
 
 @pytest.mark.parametrize(
@@ -69,14 +69,18 @@ def decided(spec=None, status=None, **facts):
 )
 @pytest.mark.parametrize("room", [False, True])
 def test_a_policy_says_that_its_run_waits_for_a_place(scene, room):
-    decision = decided(**scene, room=room, connection_healthy=True)
+    decision = decided(**scene, has_free_slot=room, connection_healthy=True)
     active = decision.conditions["Active"]
-    assert (active.status, active.reason, decision.run is not None) == (True, "Scheduled", room)
+    assert (active.status, active.reason, decision.run_to_create is not None) == (
+        True,
+        "Scheduled",
+        room,
+    )
     assert ("--max-concurrent-runs" in active.message) != room
 
 
 def test_a_policy_with_nothing_due_says_nothing_of_places():
-    assert "place" not in decided(samples=(), room=False).conditions["Active"].message
+    assert "place" not in decided(samples=(), has_free_slot=False).conditions["Active"].message
 
 
 FAILED = last(RunCause.SCHEDULE, "Failed") | {"failures": 1}
@@ -84,7 +88,7 @@ TOO_FULL = last(RunCause.NO_SPACE) | {"awaitsFreeSpace": True}
 BESIDE_A_RUN = {"samples": samples(no_space=True), "runs": [run("Pending")]}
 CREATES = {
     "etcd is full beside a paused run": BESIDE_A_RUN
-    | {"only_paused": True, "status": last(RunCause.SCHEDULE, "Pending")},
+    | {"unfinished_runs_are_paused": True, "status": last(RunCause.SCHEDULE, "Pending")},
     "the member was defragmented long ago": {
         "status": {"members": [{"memberID": ONE, "defragmentedAt": ago(9999)}]}
     },
@@ -105,7 +109,7 @@ CREATES = {
 WAITS = {
     "etcd is full beside a run": BESIDE_A_RUN,
     "the paused run was made for NOSPACE": BESIDE_A_RUN
-    | {"only_paused": True, "status": last(RunCause.NO_SPACE, "Pending")},
+    | {"unfinished_runs_are_paused": True, "status": last(RunCause.NO_SPACE, "Pending")},
     "it has only a schedule": {"spec": {"when": None, "schedule": {"cron": "@daily"}}},
     "an earlier release has skipped the leader": {
         "status": {"skippedLeader": {"memberID": ONE, "skippedAt": ago(50), "dbSize": 1900 * MIB}}
@@ -115,7 +119,7 @@ WAITS = {
     "there is one measurement": {"samples": samples()[:1]},
     "the member is a learner": {"samples": samples(role=MemberRole.LEARNER)},
     "the member did not answer": {"samples": samples(role=None)},
-    "the operator has no place": {"room": False},
+    "the operator has no place": {"has_free_slot": False},
     "the last run has failed": {"status": FAILED},
     "the measurements are older than the last run": {
         "status": last(RunCause.SCHEDULE, completedAt=ago(0))
@@ -142,12 +146,14 @@ WAITS = {
 
 @pytest.mark.parametrize("scene", CREATES | WAITS)
 def test_whether_a_condition_creates_a_run(scene):
-    assert bool(decided(**(CREATES | WAITS)[scene]).run) is (scene in CREATES)
+    assert bool(decided(**(CREATES | WAITS)[scene]).run_to_create) is (scene in CREATES)
 
 
 @pytest.mark.parametrize(("no_space", "share"), [(False, "80%"), (True, "90%")])
 def test_a_run_gets_the_share_of_its_cause(no_space, share):
-    assert decided(samples=samples(no_space=no_space)).run.shares == {"quotaUsageAbove": share}
+    assert decided(samples=samples(no_space=no_space)).run_to_create.threshold_overrides == {
+        "quotaUsageAbove": share
+    }
 
 
 @pytest.mark.parametrize(
@@ -158,7 +164,7 @@ def test_a_tick_from_before_an_edit_or_a_resumption_is_not_made_up_for(reason, g
     status = {
         "conditions": [{"type": "Active", "reason": reason, "observedGeneration": generation}]
     }
-    assert bool(decided(HOURLY, status, samples=()).run) is is_made
+    assert bool(decided(HOURLY, status, samples=()).run_to_create) is is_made
 
 
 @pytest.mark.parametrize("spec", [{"suspend": True}, {"schedule": {"cron": "0 0 31 2 *"}}])
@@ -168,15 +174,17 @@ def test_a_refusal_is_told_before_anything_about_the_spec(spec):
 
 @pytest.mark.parametrize(("phase", "ticks"), [("Pending", 1), ("Complete", None)])
 def test_a_tick_counts_as_unsuccessful_until_its_run_is_complete(phase, ticks):
-    attempt = Attempt(decided(HOURLY).run, PolicyResult.CREATED, "")
+    attempt = RunAttempt(decided(HOURLY).run_to_create, PolicyResult.CREATED, "")
     decision = decided(HOURLY, attempt=attempt, runs=[run(phase, TICK)])
-    assert (decision.run, decision.status.unsuccessful_ticks) == (None, ticks)
+    assert (decision.run_to_create, decision.status.unsuccessful_ticks) == (None, ticks)
 
 
 def test_the_last_tick_is_not_repeated_and_the_next_is_not_missed():
-    assert not decided(HOURLY, {"lastScheduleTime": ago(0)}, samples=()).run
+    assert not decided(HOURLY, {"lastScheduleTime": ago(0)}, samples=()).run_to_create
     dues = ({"nextScheduleTime": ago(minutes)} for minutes in (-30, -0.5, 1))
-    assert [decided(HOURLY, due, room=False).pause for due in dues] == [60, 30, 5]
+    assert [
+        decided(HOURLY, due, has_free_slot=False).seconds_until_next_decision for due in dues
+    ] == [60, 30, 5]
 
 
 @pytest.mark.parametrize(("generation", "ticks"), [(1, 2), (0, None)])
@@ -193,7 +201,7 @@ def test_an_alarm_that_was_measured_before_a_run_ended_does_not_count_against_it
 
 def test_each_share_is_judged_by_its_own_measure():
     spec = {"when": {"quotaUsageAbove": "99%", "fragmentationAbove": "40%"}}
-    assert decided(spec).run.cause is RunCause.FRAGMENTATION
+    assert decided(spec).run_to_create.cause is RunCause.FRAGMENTATION
 
 
 def test_a_run_counts_after_its_condition_was_removed():
@@ -202,9 +210,12 @@ def test_a_run_counts_after_its_condition_was_removed():
 
 
 def test_a_tick_comes_before_a_condition():
-    assert decided(HOURLY).run.cause is RunCause.SCHEDULE
-    assert decided(HOURLY, FAILED).told.run.cause is RunCause.SCHEDULE
-    assert decided(HOURLY, {"nextScheduleTime": ago(60)}, room=False).waits == START
+    assert decided(HOURLY).run_to_create.cause is RunCause.SCHEDULE
+    assert decided(HOURLY, FAILED).attempt_to_report.run.cause is RunCause.SCHEDULE
+    assert (
+        decided(HOURLY, {"nextScheduleTime": ago(60)}, has_free_slot=False).waiting_for_slot_since
+        == START
+    )
 
 
 @pytest.mark.parametrize(
@@ -218,7 +229,9 @@ def test_a_tick_comes_before_a_condition():
 )
 def test_only_real_runs_that_have_not_begun_are_withdrawn(spec, refusal, withdrawn):
     runs = [run(""), run("Pending", "b"), run("Pending", "c", dry=True), run("Running", "d")]
-    assert [own.name for own in decided(spec, runs=runs, refusal=refusal).withdrawn] == [*withdrawn]
+    assert [own.name for own in decided(spec, runs=runs, refusal=refusal).withdrawn_runs] == [
+        *withdrawn
+    ]
 
 
 @pytest.mark.parametrize(
@@ -234,7 +247,7 @@ def test_only_real_runs_that_have_not_begun_are_withdrawn(spec, refusal, withdra
 def test_only_the_oldest_finished_runs_expire(spec, refusal, expired):
     """The run of a tick that is not recorded yet would be created again."""
     runs = [run("Complete", TICK), run("Failed", "old", ended=9), run("Running")]
-    assert [own.name for own in decided(spec, runs=runs, refusal=refusal).expired] == expired
+    assert [own.name for own in decided(spec, runs=runs, refusal=refusal).expired_runs] == expired
 
 
 def row(outcome="Skipped", **fields):
@@ -312,8 +325,10 @@ def test_only_the_same_leader_is_skipped_for_twice_as_long(member, minutes):
 
 def test_the_low_of_a_skipped_leader_is_its_own():
     status = {"skippedLeader": {"memberID": ONE, "skippedAt": ago(50), "dbSize": 1}}
-    attempt = Attempt(
-        NewRun(name="a", cause=RunCause.QUOTA_USAGE, shares={}), PolicyResult.CREATED, ""
+    attempt = RunAttempt(
+        NewRun(name="a", cause=RunCause.QUOTA_USAGE, threshold_overrides={}),
+        PolicyResult.CREATED,
+        "",
     )
     for seen, low in ((samples({"db_size_in_use": 1}), 1000 * MIB), ((), None)):
         assert (

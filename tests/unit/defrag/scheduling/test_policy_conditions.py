@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.defrag.scheduling.policy_record import exceeds_share
+from etcdmaint.defrag.scheduling.policy_record import exceeds_threshold
 from tests.unit.defrag.scheduling.policies import MIB, World, measured
 
 FRAGMENTED = {"noSpace": False, "fragmentationAbove": "45%"}
@@ -48,7 +48,7 @@ def test_a_share_counts_when_two_measurements_in_a_row_exceed_it() -> None:
     assert world.made == []
     look(world, db=1000, used=500)
     (run,) = world.made
-    assert (run.cause, run.shares, run.tick) == (
+    assert (run.cause, run.threshold_overrides, run.tick) == (
         RunCause.FRAGMENTATION,
         {"fragmentationAbove": "45%"},
         None,
@@ -71,13 +71,13 @@ def test_an_armed_alarm_counts_at_once_and_the_lower_share_wins() -> None:
     world = World(when={}, rule={"quotaUsageAbove": "70%"})
     look(world, db=2048, used=2047, no_space=True)
     (run,) = world.made
-    assert (run.cause, run.shares) == (RunCause.NO_SPACE, {"quotaUsageAbove": "70%"})
+    assert (run.cause, run.threshold_overrides) == (RunCause.NO_SPACE, {"quotaUsageAbove": "70%"})
 
 
 def test_a_rule_for_all_members_stays_as_it_is() -> None:
     world = World(when={}, rule={"all": True})
     look(world, db=2048, used=1, no_space=True)
-    assert world.made[0].shares == {}
+    assert world.made[0].threshold_overrides == {}
 
 
 @pytest.mark.parametrize("why", ["busy", "unhealthy"])
@@ -250,8 +250,10 @@ def test_a_dry_run_proves_nothing() -> None:
 def test_a_share_is_exceeded_strictly(db: int, used: int, quota: int) -> None:
     when = World(when={**FULL, "fragmentationAbove": "45%"}).spec_when
     sizes = MemberSizes(db, used, quota)
-    assert exceeds_share(when, RunCause.QUOTA_USAGE, sizes) is (db * 100 > 80 * quota)
-    assert exceeds_share(when, RunCause.FRAGMENTATION, sizes) is (max(0, db - used) * 100 > 45 * db)
+    assert exceeds_threshold(when, RunCause.QUOTA_USAGE, sizes) is (db * 100 > 80 * quota)
+    assert exceeds_threshold(when, RunCause.FRAGMENTATION, sizes) is (
+        max(0, db - used) * 100 > 45 * db
+    )
     assert Fraction(4, 5) == when.quota_usage_above
 
 

@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.defrag.duration.turn_limit import Turn
+from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.diagnosis.findings.fragmentation import defrag_duration
 from etcdmaint.diagnosis.model.calls import Verb
 from tests.unit.clock import START
@@ -15,7 +15,7 @@ from tests.unit.diagnosis.diagnosing import MIB, etcd
 
 def turn(mib_a_second, **more):
     seconds = 200 / mib_a_second
-    return Turn(member_id=1, size=200 * MIB, seconds=seconds, finished_at=START, **more)
+    return PastTurn(member_id=1, size=200 * MIB, seconds=seconds, finished_at=START, **more)
 
 
 def verbs(facts):
@@ -35,13 +35,13 @@ def test_the_member_that_was_too_slow_before_sets_the_time():
 
 
 def test_a_restart_that_measures_nothing_is_left_out():
-    turns = (turn(10), turn(2, restarted=True, doubtful=True))
+    turns = (turn(10), turn(2, restarted=True, restart_is_unexplained=True))
     assert defrag_duration(etcd(700, 110, 110, 0, turns=turns)) == "11s"
 
 
 @pytest.mark.parametrize(("in_use", "expected"), [(1000, "10s"), (1100, "33s")])
 def test_a_member_without_room_to_read_first_is_blocked_for_its_reading_too(in_use, expected):
-    turns = (turn(100, read=4.0),)
+    turns = (turn(100, cache_warmup_seconds=4.0),)
     assert defrag_duration(etcd(1900, in_use, in_use, 0, turns=turns)) == expected
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.cli.commands.defrag import defrag
 from etcdmaint.cli.defrag.options import rule_from
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.diagnosis.facts import State
 from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
 from etcdmaint.diagnosis.model.growth import MemberGrowth
@@ -72,7 +72,13 @@ def test_an_obstacle_stands_before_its_command():
 
 
 @pytest.mark.parametrize(
-    "rule", [Rule(), ADVISED_DEFRAG_RULE, Rule(all=True), Rule(all=True, members=frozenset("ab"))]
+    "rule",
+    [
+        DefragRule(),
+        ADVISED_DEFRAG_RULE,
+        DefragRule(all=True),
+        DefragRule(all=True, members=frozenset("ab")),
+    ],
 )
 def test_the_printed_flags_give_the_rule_that_was_checked(rule):
     given = defrag.make_context("defrag", AdvisedCall(Verb.DEFRAG, rule).run_flags).params

@@ -12,7 +12,7 @@ import pytest
 
 from etcdmaint import diagnosis
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.defrag.rule import MemberSizes, Rule, evaluate
+from etcdmaint.defrag.rule import DefragRule, MemberSizes, evaluate
 from etcdmaint.diagnosis.facts import Facts, Role, State
 from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, Verb
 from etcdmaint.diagnosis.model.effects import Effect
@@ -195,7 +195,7 @@ def copying_history_harms(case):
     true, facts = case.true, case.facts
     in_use, disk = true.live + true.old + true.leases, facts.fullest.disk
     stays = true.live + true.leases / 2
-    copied_in_time = 10 * facts.turns[0].rate / MIB if facts.turns else 477
+    copied_in_time = 10 * facts.turns[0].bytes_per_second / MIB if facts.turns else 477
     history_decides = stays < copied_in_time <= in_use or in_use - stays >= copied_in_time
     blocks = facts.kubernetes and true.is_counted and history_decides
     return blocks or facts.copy_is_too_large or bool(disk and disk.free < 1000 * MIB)
@@ -387,7 +387,7 @@ def prevention_concerns_the_cause(case):
 
 def all_is_printed_only_where_the_rule_may_skip_a_member(case):
     for step in case.running(Verb.DEFRAG) if case.nearly_full else ():
-        member, rule = case.facts.fullest, step.source.call.rule or Rule()
+        member, rule = case.facts.fullest, step.source.call.rule or DefragRule()
         in_use = member.db_size_in_use
         compacts = any(each.number < step.number for each in case.running(Verb.COMPACT))
         if (compacts or case.facts.growth) and case.true.is_counted:

@@ -155,8 +155,8 @@ def test_what_is_not_disposable_is_only_shown():
 def test_a_running_etcd_gets_its_installers_words_too(profile):
     first = steps(replace(file_of(profile, "reports"), file=None, directory_disk=None))[0]
     row = INSTALLER_BY_PROFILE[profile]
-    assert row.words_for(4 * GIB) in first.text
-    assert (row.restart in first.notes[0], first.command) == (True, row.command_for(4 * GIB))
+    assert row.describe_setting_quota(4 * GIB) in first.text
+    assert (row.restart in first.notes[0], first.command) == (True, row.set_quota_command(4 * GIB))
 
 
 def without_majority(profile):

@@ -13,14 +13,14 @@ from etcdmaint.handlers.defrag import controller as handler
 from etcdmaint.kube.client import Rejected
 from etcdmaint.kube.resources import ObjectRef
 from tests.unit.clock import settle
-from tests.unit.handlers.defrags import House, Json, Sweep
+from tests.unit.handlers.defrags import House, Json, Runner
 
 IN_FLIGHT = {"name": "m1", "memberID": "1", "outcome": "Pending", "reason": "InFlight"}
 
 
 @pytest.fixture(autouse=True)
 def _sweep(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(handler, "Sweep", Sweep)
+    monkeypatch.setattr(handler, "Runner", Runner)
 
 
 async def test_a_run_has_the_finalizer_only_while_it_is_carried_out() -> None:
@@ -43,11 +43,11 @@ async def test_every_run_is_unattended_and_only_that_of_a_policy_waits_for_room(
     """An unattended run leaves the last tickets of a full etcd to a person."""
     requests = []
 
-    def sweep(deps: Any, **_: object) -> Sweep:
+    def sweep(deps: Any, **_: object) -> Runner:
         requests.append(deps.request)
-        return Sweep(deps)
+        return Runner(deps)
 
-    monkeypatch.setattr(handler, "Sweep", sweep)
+    monkeypatch.setattr(handler, "Runner", sweep)
     policy = {
         "apiVersion": "etcd-operator.cozystack.io/v1alpha2",
         "kind": "EtcdDefragPolicy",

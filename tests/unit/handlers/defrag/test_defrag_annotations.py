@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.defrag.runner import Sweep
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.handlers.defrag import controller as handler
 from etcdmaint.handlers.defrag.environment import DefragEnvironment
@@ -70,7 +70,7 @@ class Operator(Scene):
 @pytest.fixture
 def operator(monkeypatch):
     operator = Operator()
-    monkeypatch.setattr(handler, "Sweep", partial(Sweep, connect=operator.connect))
+    monkeypatch.setattr(handler, "Runner", partial(Runner, connect=operator.connect))
     monkeypatch.setattr(DefragEnvironment, "probes", operator.probes)
     return operator
 

@@ -11,7 +11,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.handlers.runtime.run_status import read_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
@@ -73,7 +73,7 @@ def test_a_time_limit_in_the_run_itself_takes_a_new_run():
 
 @pytest.mark.parametrize(("run", "source"), OBJECTS_TO_CHANGE)
 def test_the_rule_is_changed_where_the_run_came_from(run, source):
-    text = status_text(run, rule=Rule(free_space_above=900 * MIB))
+    text = status_text(run, rule=DefragRule(free_space_above=900 * MIB))
     assert f"60% of the file is free: see spec.rule.fragmentationAbove of {source}" in text
 
 

@@ -38,7 +38,7 @@ class Starved(Replica):
         now.obj = now.obj | {"metadata": metadata}
         defrag = EtcdDefrag.parse(now.obj)
         environment = Mock(cluster_ref=defrag.spec.cluster_ref)
-        monkeypatch.setattr("etcdmaint.handlers.defrag.controller.Sweep", lambda deps, **_: deps)
+        monkeypatch.setattr("etcdmaint.handlers.defrag.controller.Runner", lambda deps, **_: deps)
         self.run_deps = self.runs._build_sweep(now, defrag, environment, Mock())
 
     def set_policy(self, **spec):
@@ -149,7 +149,7 @@ def test_a_run_under_way_follows_its_annotation_for_writes(replica):
     for value, waits in ("true", True), ("false", False):
         metadata = now.obj["metadata"] | {"annotations": {"etcdmaint.io/wait-for-writes": value}}
         replica.runs.on_update(now.obj | {"metadata": metadata})
-        assert replica.run_deps.waits_for_writes() is waits
+        assert replica.run_deps.may_wait_for_fewer_writes() is waits
 
 
 def test_an_etcd_that_no_dial_has_failed_to_reach_is_protected(replica):

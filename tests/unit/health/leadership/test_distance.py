@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.compaction.manual import History
-from etcdmaint.defrag.members import transferee
+from etcdmaint.defrag.members import choose_transferee
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.measuring.counts import of_summary
 from etcdmaint.diagnosis.summary import summarize
@@ -48,7 +48,7 @@ def page(trips):
 def test_a_distant_successor_is_passed_over(trips, failed, successor):
     """Also where only the distant one is defragmented."""
     assert (
-        transferee(observation(metrics={1: page(trips)}), {2}, failed=failed, earlier=None)
+        choose_transferee(observation(metrics={1: page(trips)}), {2}, failed=failed, earlier=None)
         == successor
     )
 
@@ -75,7 +75,7 @@ def disk(times):
 )
 def test_a_successor_with_a_slow_disk_is_passed_over(second, third, trip, successor):
     pages = {1: page({2: [1], 3: [trip]}), 2: disk(second), 3: disk(third)}
-    assert transferee(observation(metrics=pages), {2}, failed=(), earlier=None) == successor
+    assert choose_transferee(observation(metrics=pages), {2}, failed=(), earlier=None) == successor
 
 
 def along_a_line(*places):

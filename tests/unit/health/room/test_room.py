@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.defrag.rule import MemberSizes, lacking_room
+from etcdmaint.defrag.rule import MemberSizes, why_volume_is_too_small
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import RaftLog
 from etcdmaint.health.room import fit as room
@@ -82,12 +82,12 @@ def test_the_wal_holds_the_writes_since_the_last_raft_snapshot(log, more, segmen
 
 def test_the_wal_counts_unless_the_volume_cannot_be_holding_it():
     member = MemberSizes(120 * MIB, 60 * MIB, None)
-    assert lacking_room(member, 350 * MIB, urgent=False, wal=0, copy=0) is None
-    assert "write-ahead log" in lacking_room(
+    assert why_volume_is_too_small(member, 350 * MIB, urgent=False, wal=0, copy=0) is None
+    assert "write-ahead log" in why_volume_is_too_small(
         member, 350 * MIB, wal=192_000_000, urgent=False, copy=0
     )
-    assert lacking_room(member, 230 * MIB, wal=192_000_000, urgent=False, copy=0) is None
-    assert lacking_room(member, 2 * GIB, wal=25 * GIB, urgent=False, copy=0) is None
+    assert why_volume_is_too_small(member, 230 * MIB, wal=192_000_000, urgent=False, copy=0) is None
+    assert why_volume_is_too_small(member, 2 * GIB, wal=25 * GIB, urgent=False, copy=0) is None
 
 
 @pytest.mark.parametrize(("raft_index", "segments"), [(680, 4), (5, 2)], ids=["kept", "restored"])

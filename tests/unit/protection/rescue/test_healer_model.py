@@ -12,8 +12,12 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag.locking.tickets import HOLD_MARK, RESERVE, TICKETS_KEY
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.locking.tickets import (
+    HOLD_BELOW_TICKETS,
+    TICKETS_KEY,
+    TICKETS_RESERVED_FOR_PERSON,
+)
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.errors import KubeError, RPCTimeout
 from tests.unit.defrag.pretended import (
     Fault,
@@ -59,17 +63,17 @@ def test_it_heals_with_a_fault_at_every_step(prepared, fault):
         timeless(once({at: fault}))
 
 
-KEPT = HOLD_MARK + RESERVE
+KEPT = HOLD_BELOW_TICKETS + TICKETS_RESERVED_FOR_PERSON
 
 
-@pytest.mark.parametrize("left", [0, HOLD_MARK, KEPT, KEPT + 5, KEPT + 8])
+@pytest.mark.parametrize("left", [0, HOLD_BELOW_TICKETS, KEPT, KEPT + 5, KEPT + 8])
 def test_automation_leaves_the_reserve_to_a_person(prepared, left):
     async def main():
         world = await prepared(left)
         assert (await keep_healing(world, "a", 300))[-1] == "NoTickets"
         assert len(tickets(world)) >= min(left, KEPT)
         if left:
-            assert (await heal(world, FakeHistory(world))).ending is Ending.DONE
+            assert (await heal(world, FakeHistory(world))).ending is RunOutcome.DONE
 
     timeless(main())
 
@@ -82,7 +86,7 @@ def test_a_person_can_break_a_held_ticket_however_few_are_left(prepared, left):
         with pytest.raises(RunOver, match="held by a rescue"):
             await look(world, FakeHistory(world))
         del world.keys[TICKETS_KEY]  # the model then accepts a run without a ticket
-        assert (await heal(world, FakeHistory(world), break_lock=True)).ending is Ending.DONE
+        assert (await heal(world, FakeHistory(world), break_lock=True)).ending is RunOutcome.DONE
 
     timeless(main())
 
@@ -95,7 +99,7 @@ def test_a_run_waits_out_a_ticket_that_a_restored_snapshot_holds(prepared):
         started = []
         process = Process(world, "operator", on_turn=lambda _: started.append(now()))
         rule = replace(process.dependencies().request.rule, all=True)
-        assert (await process.sweep(rule=rule).run()).ending is Ending.DONE
+        assert (await process.sweep(rule=rule).run()).ending is RunOutcome.DONE
         assert TAKEOVER <= started[0] < 2 * TAKEOVER
 
     timeless(main())
@@ -121,7 +125,7 @@ def test_a_run_whose_record_is_in_the_full_etcd_makes_way_after_its_member(prepa
         await asyncio.sleep(10)
         assert len(tickets(world)) == 256
         assert await keep_healing(world, "a") == ["Rescued"]
-        assert (await again).ending is Ending.DONE
+        assert (await again).ending is RunOutcome.DONE
 
     timeless(main())
 
@@ -145,7 +149,7 @@ def test_an_unattended_run_leaves_the_reserve_and_needs_no_tickets_where_none_we
             del world.keys[TICKETS_KEY]
         process = Process(world, "operator")
         rule = replace(process.dependencies().request.rule, all=True)
-        result = await process.sweep(rule=rule, unattended=True, patience=60.0).run()
+        result = await process.sweep(rule=rule, unattended=True, wait_limit_seconds=60.0).run()
         assert len(tickets(world)) >= min(left, KEPT)
         assert (result.state.defragmented == 3) == (not left)
         assert ("left for `etcdmaint rescue`" in result.state.message) == bool(left)

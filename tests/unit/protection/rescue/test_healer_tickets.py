@@ -6,7 +6,11 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.defrag.locking.tickets import HOLD_MARK, RESERVE, TicketLock
+from etcdmaint.defrag.locking.tickets import (
+    HOLD_BELOW_TICKETS,
+    TICKETS_RESERVED_FOR_PERSON,
+    TicketLock,
+)
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import MemberUnreachable
@@ -21,7 +25,9 @@ FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
 
 def healer_of(world):
     process = Replica(world, "a", holder="a")
-    return process, Healer(process.dependencies(patience=0.0), process.connect, lambda: None)
+    return process, Healer(
+        process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
+    )
 
 
 @LOST
@@ -170,7 +176,7 @@ def test_a_healer_that_another_overtakes_during_its_checks_reports_no_refusal(
 
 def test_tickets_that_another_rescue_is_using_up_are_no_refusal(prepared):
     async def main():
-        world = await prepared(HOLD_MARK + RESERVE + 5)
+        world = await prepared(HOLD_BELOW_TICKETS + TICKETS_RESERVED_FOR_PERSON + 5)
         await hold(world)
         process, healer = healer_of(world)
         assert await heal(healer, client(process), FULL) is None

@@ -158,7 +158,7 @@ def test_an_obstacle_that_shows_late_stops_the_defragmentation(prepared, keeps_h
             process.target = replace(process.target, volume_size=20 * QUOTA)
             for member in world.members.values():
                 member.in_use = QUOTA // 4
-        one = Healer(process.dependencies(patience=0.0), process.connect, lambda: None)
+        one = Healer(process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None)
         found = await heal(one, client(process), MemberSizes(QUOTA, 0, QUOTA), find_remaining=find)
         assert found.reason == "TurnTooLong"
         assert ("History was dropped" not in found.message) == keeps_history

@@ -10,8 +10,8 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.cli.protection.rescue_report import result_of
-from etcdmaint.defrag.record import Ending, RunOver
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.record import RunOutcome, RunOver
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.protection.rescue.progress import LoggedProgress
 from tests.unit.defrag.pretended import MIB, PretendedClient, World, timeless
@@ -37,7 +37,7 @@ class TestTheLock:
             assert found.holder.startswith("team-a/etcdmaint")
             with pytest.raises(RunOver, match="held by team-a/etcdmaint") as refused:
                 await look(world, FakeHistory(world))
-            assert refused.value.ending is Ending.HELD
+            assert refused.value.ending is RunOutcome.HELD
 
         timeless(main())
 
@@ -64,7 +64,7 @@ class TestTheLock:
             world.hold_lock("team-a/etcdmaint")
             seen = FakeHistory(world, holder_after="team-b/etcdmaint")
             done = await heal(world, seen, break_lock=True)
-            assert done.ending is Ending.HELD
+            assert done.ending is RunOutcome.HELD
             assert seen.cut > 0
             assert holder(world) == "team-b/etcdmaint"
             assert all(member.asked == 0 for member in world.members.values())
@@ -78,7 +78,7 @@ class TestTheSteps:
             world = full(live=live)
             seen = FakeHistory(world, volume_size=8192 * MIB)
             done = await heal(world, seen)
-            assert (done.ending, world.nospace) == (Ending.DONE, False)
+            assert (done.ending, world.nospace) == (RunOutcome.DONE, False)
             assert (seen.cut, seen.told, seen.waited) == (cut, cut, waited)
             assert [member.count for member in world.members.values()] == [1, 1, 1]
 
@@ -91,7 +91,7 @@ class TestTheSteps:
         async def main() -> None:
             world = full(live=True)
             seen = FakeHistory(world, stopped_at="will be dropped")
-            assert (await heal(world, seen)).ending is Ending.STOPPED
+            assert (await heal(world, seen)).ending is RunOutcome.STOPPED
             assert (seen.cut, world.nospace) == (0, True)
 
         timeless(main())
@@ -102,7 +102,7 @@ class TestTheSteps:
         async def main() -> None:
             world = full(live=True)
             seen = FakeHistory(world, healed_meanwhile=True)
-            assert (await heal(world, seen)).ending is Ending.DONE
+            assert (await heal(world, seen)).ending is RunOutcome.DONE
             assert (seen.cut, seen.waited) == (0, [5.0])
             assert all(member.asked == 0 for member in world.members.values())
 
@@ -116,7 +116,7 @@ class TestTheSteps:
             seen = FakeHistory(world, cut=HEAD, told=HEAD - 1)
             assert (await look(world, seen)).untold
             done = await heal(world, seen)
-            assert (done.ending, seen.told) == (Ending.DONE, HEAD)
+            assert (done.ending, seen.told) == (RunOutcome.DONE, HEAD)
             assert all(member.asked == 0 for member in world.members.values())
             assert not (await look(world, seen)).untold
 
@@ -126,7 +126,7 @@ class TestTheSteps:
         async def main() -> None:
             world = full(live=True)
             done = await heal(world, FakeHistory(world, frees=0))
-            assert (done.ending, world.nospace) == (Ending.ALARM_LEFT, True)
+            assert (done.ending, world.nospace) == (RunOutcome.ALARM_LEFT, True)
 
         timeless(main())
 
@@ -142,7 +142,7 @@ def test_history_goes_first_unless_the_copy_is_known_to_fit(volume_size):
     for member in world.members.values():
         member.in_use = 1000 * MIB
     done = timeless(heal(world, FakeHistory(world, volume_size=volume_size)))
-    assert (done.ending, done.compacted, asked(world)) == (Ending.DONE, HEAD, [1, 1, 1])
+    assert (done.ending, done.compacted, asked(world)) == (RunOutcome.DONE, HEAD, [1, 1, 1])
     assert {member.db_size for member in world.members.values()} == {100 * MIB}
     assert "NoDiskSpace" not in [each.state.reason for each in done.sweeps]
 
@@ -157,7 +157,9 @@ def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():
 
 def test_the_advice_on_live_data_says_where_flags_are_only_where_that_applies():
     world = full(live=True)
-    done = replace(timeless(heal(world, FakeHistory(world))), ending=Ending.ALARM_LEFT, sweeps=())
+    done = replace(
+        timeless(heal(world, FakeHistory(world))), ending=RunOutcome.ALARM_LEFT, sweeps=()
+    )
     for profile, caveat in (("", ["--config-file"]), ("kubeadm", []), ("k3s", ["etcd-arg"])):
         advice = result_of(done, (), profile=profile).advice
         assert advice.startswith("live data fills")
@@ -168,7 +170,7 @@ def test_an_alarm_that_is_left_over_is_only_disarmed_on_any_release():
     world = full()
     world.members[1].version = "3.5.5"
     done = timeless(heal(world, FakeHistory(world)))
-    assert (done.ending, done.compacted, asked(world)) == (Ending.DONE, 0, [0, 0, 0])
+    assert (done.ending, done.compacted, asked(world)) == (RunOutcome.DONE, 0, [0, 0, 0])
     assert not world.nospace
 
 
@@ -179,12 +181,12 @@ def test_a_defect_of_defragmentation_blocks_only_that_until_each_release_is_allo
         seen = FakeHistory(world, volume_size=8192 * MIB)
         assert (await look(world, seen)).unsafe_versions == ("3.5.4", "3.5.5")
         done = await heal(world, seen)
-        assert (done.ending, seen.cut, asked(world)) == (Ending.UNSAFE, HEAD, [0, 0, 0])
+        assert (done.ending, seen.cut, asked(world)) == (RunOutcome.UNSAFE, HEAD, [0, 0, 0])
         assert (
             "--allow-unsafe-version 3.5.4 --allow-unsafe-version 3.5.5"
             in result_of(done, ()).advice
         )
-        for allowed, ending in (("3.5.5", Ending.UNSAFE), ("3.5.4,3.5.5", Ending.DONE)):
+        for allowed, ending in (("3.5.5", RunOutcome.UNSAFE), ("3.5.4,3.5.5", RunOutcome.DONE)):
             done = await rescuing(world, seen, allow_unsafe_version=allowed).carry_out(0)
             assert done.ending is ending
 
@@ -214,7 +216,7 @@ def test_keys_that_take_too_long_to_count_do_not_stop_a_rescue(monkeypatch):
     monkeypatch.setattr(PretendedClient, "range", slow)
     world = full(live=True)
     assert timeless(look(world, FakeHistory(world))).head == world.revision
-    assert timeless(heal(world, FakeHistory(world))).ending is Ending.DONE
+    assert timeless(heal(world, FakeHistory(world))).ending is RunOutcome.DONE
 
 
 def test_a_member_that_hangs_with_an_open_connection_can_be_accepted_as_down(monkeypatch):
@@ -234,7 +236,7 @@ def test_a_member_that_hangs_with_an_open_connection_can_be_accepted_as_down(mon
     monkeypatch.setattr(FakeHistory, "compact", on_each)
     world = full(live=True)
     rescue = rescuing(world, FakeHistory(world), accept_down=frozenset({"m3"}))
-    assert timeless(rescue.carry_out(0)).ending is Ending.DONE
+    assert timeless(rescue.carry_out(0)).ending is RunOutcome.DONE
 
 
 @pytest.mark.parametrize("in_use", [(1900, 1900, 1900), (1000, 1000, 1900)])
@@ -243,14 +245,14 @@ def test_no_member_is_defragmented_before_a_compaction_that_is_needed_anyway(in_
     for member, size in zip(world.members.values(), in_use, strict=True):
         member.db_size, member.in_use = 2040 * MIB, size * MIB
     seen = FakeHistory(world, volume_size=16384 * MIB)
-    done = timeless(rescuing(world, seen, rule=Rule(free_space_above=MIB)).carry_out(0))
-    assert (done.ending, done.compacted, asked(world)) == (Ending.DONE, HEAD, [1, 1, 1])
+    done = timeless(rescuing(world, seen, rule=DefragRule(free_space_above=MIB)).carry_out(0))
+    assert (done.ending, done.compacted, asked(world)) == (RunOutcome.DONE, HEAD, [1, 1, 1])
 
 
 def test_a_member_that_an_earlier_attempt_has_defragmented_is_left_alone():
     world = full(live=True)
     world.members[2].db_size = world.members[2].in_use = 100 * MIB
-    assert timeless(heal(world, FakeHistory(world))).ending is Ending.DONE
+    assert timeless(heal(world, FakeHistory(world))).ending is RunOutcome.DONE
     assert asked(world) == [1, 0, 1]
 
 
@@ -272,6 +274,6 @@ def test_its_log_has_the_result_and_speaks_of_no_dry_run(caplog) -> None:
 def test_it_speaks_of_compacting_only_where_history_is_left(was_compacted) -> None:
     world = full(live=True)
     seen = FakeHistory(world, cut=HEAD * was_compacted)
-    assert timeless(heal(world, seen)).ending is Ending.DONE
+    assert timeless(heal(world, seen)).ending is RunOutcome.DONE
     assert (f"history is compacted to revision {HEAD} already" in seen.said) is was_compacted
     assert (f"compacting to revision {HEAD}, on every member" in seen.said) is not was_compacted

@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.defrag.pretended import MIB, PretendedClient, Rival, now, timeless
 from tests.unit.protection.healers import prepared as prepared
@@ -40,14 +40,14 @@ def test_with_a_ticket_it_only_sleeps_while_a_member_lags(prepared):
         with patch.object(
             type(world.members[1]), "lags_until", property(lambda _: 0, lambda *_: 0)
         ):
-            assert (await by_a_person(world).carry_out(0)).ending is Ending.DONE
+            assert (await by_a_person(world).carry_out(0)).ending is RunOutcome.DONE
         return now() - began - 3 * 20.0 - 0.001 * world.awaits
 
     assert timeless(main()) < 0.01
 
 
 def test_the_keys_are_counted_before_the_compaction_and_before_writes_return(counts):
-    assert timeless(by_a_person(full(live=True)).carry_out(0)).ending is Ending.DONE
+    assert timeless(by_a_person(full(live=True)).carry_out(0)).ending is RunOutcome.DONE
     assert counts == [(False, 0), (True, 3)]
 
 
@@ -77,7 +77,7 @@ def test_they_are_counted_again_once_a_member_has_come_back(counts):
 
         rescue = by_a_person(world)
         async with beside(restart()):
-            assert (await rescue.carry_out(0)).ending is Ending.DONE
+            assert (await rescue.carry_out(0)).ending is RunOutcome.DONE
 
     timeless(main())
     assert (True, 1) in counts
@@ -102,7 +102,7 @@ def test_keeping_the_history_is_only_planned_for_files_with_enough_free_pages(in
     rescue = Rescue(
         person.dependencies(), history=history, reporter=history, connect=person.connect
     )
-    assert timeless(rescue.carry_out(0)).ending is Ending.DONE
+    assert timeless(rescue.carry_out(0)).ending is RunOutcome.DONE
     assert any(dry_runs) is is_planned
 
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import RPCTimeout
 from tests.unit.defrag.pretended import now, timeless
@@ -54,8 +54,8 @@ def test_a_compaction_is_not_repeated_if_no_member_has_come_or_gone(scene):
 
 
 def test_a_refusal_stands_although_a_member_restarts(scene):
-    scene.error = RunOver(Ending.UNSAFE, "NoDiskSpace", "the copy does not fit")
-    assert (scene.run().ending, len(scene.calls)) == (Ending.UNSAFE, 1)
+    scene.error = RunOver(RunOutcome.UNSAFE, "NoDiskSpace", "the copy does not fit")
+    assert (scene.run().ending, len(scene.calls)) == (RunOutcome.UNSAFE, 1)
 
 
 def test_nothing_is_repeated_on_an_etcd_that_another_client_has_healed(scene):
@@ -67,4 +67,4 @@ def test_nothing_is_repeated_on_an_etcd_that_another_client_has_healed(scene):
 
 def test_a_rescue_that_is_stopped_while_it_waits_does_not_compact_again(scene):
     scene.history.stopped_at = "waiting"
-    assert (scene.run().ending, len(scene.calls)) == (Ending.STOPPED, 1)
+    assert (scene.run().ending, len(scene.calls)) == (RunOutcome.STOPPED, 1)

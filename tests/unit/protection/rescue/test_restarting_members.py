@@ -9,9 +9,9 @@ from fractions import Fraction
 import pytest
 
 from etcdmaint.cli.protection.rescue_report import result_of
-from etcdmaint.defrag.presence import Presence
-from etcdmaint.defrag.record import Ending, RunOver
-from etcdmaint.defrag.rule import MemberSizes, Rule
+from etcdmaint.defrag.presence import MemberPresence
+from etcdmaint.defrag.record import RunOutcome, RunOver
+from etcdmaint.defrag.rule import DefragRule, MemberSizes
 from etcdmaint.errors import ConnectionLost, EtcdError
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
 from etcdmaint.health.control_plane.probes import Probe, Probes
@@ -65,7 +65,7 @@ def test_it_heals_while_a_probe_restarts_the_members_in_turn(prepared, life, awa
             else:
                 assert (await by_a_person(world).look()).full
                 done = await by_a_person(world).carry_out(0)
-                assert done.ending is Ending.DONE, (seed, done.message)
+                assert done.ending is RunOutcome.DONE, (seed, done.message)
         assert (world.nospace, sizes(world)) == (False, [100, 100, 100]), seed
 
     for seed in range(8):
@@ -89,7 +89,11 @@ def test_a_member_that_goes_is_waited_for_and_then_left_out(accepted, victim_fir
 
         async with beside(crash()):
             done = await by_a_person(world, accept_down=accepted).carry_out(0)
-        assert (done.ending, world.nospace, sizes(world)) == (Ending.DONE, False, [left, 100, 100])
+        assert (done.ending, world.nospace, sizes(world)) == (
+            RunOutcome.DONE,
+            False,
+            [left, 100, 100],
+        )
         assert ("m1 is down and was left out" in done.message) == (left > 100)
         assert "MemberGone" not in str(done)
         assert now() < 200
@@ -121,7 +125,7 @@ def test_a_member_that_hangs_may_be_defragmenting_so_no_other_is_begun():
 
         async with beside(hang()):
             done = await by_a_person(world).carry_out(0)
-        assert (done.ending, sizes(world)) == (Ending.DEFERRED, [1960, 2000, 1920])
+        assert (done.ending, sizes(world)) == (RunOutcome.DEFERRED, [1960, 2000, 1920])
 
     timeless(main())
 
@@ -130,7 +134,7 @@ def test_an_etcddefrag_goes_on_without_no_member():
     async def main():
         world = full()
         async with beside(in_its_turn(world, world.members[2], 0.5, 10**6)):
-            state = (await Process(world, "1").sweep(rule=Rule(all=True)).run()).state
+            state = (await Process(world, "1").sweep(rule=DefragRule(all=True)).run()).state
         assert (state.reason, state.defragmented) == ("DeadlineExceeded", 1)
 
     timeless(main())
@@ -168,7 +172,7 @@ def test_a_member_that_its_probe_kills_is_not_killed_again_when_it_returns_full(
         victim.takes = 100.0
         for each in (world.members[1], world.members[3]):
             each.takes = 1.0
-        one = Healer(replica.dependencies(patience=0.0), replica.connect, lambda: None)
+        one = Healer(replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None)
         sizes = MemberSizes(QUOTA, 0, QUOTA)
         async with beside(in_its_turn(world, victim, 22, 100, times=5)):
             assert (await heal(one, client(replica), sizes)).reason == "Rescued"
@@ -216,7 +220,7 @@ def test_a_member_whose_tunnel_has_ended_may_still_be_at_work(monkeypatch):
     monkeypatch.setattr(PretendedClient, "defragment", cut_off)
     world = full(live=True)
     world.members[2].takes = 200.0
-    assert timeless(by_a_person(world).carry_out(0)).ending is Ending.DONE
+    assert timeless(by_a_person(world).carry_out(0)).ending is RunOutcome.DONE
 
 
 def test_a_restart_between_the_disarms_of_two_members_does_not_end_it(monkeypatch):
@@ -241,7 +245,7 @@ def test_a_restart_between_the_disarms_of_two_members_does_not_end_it(monkeypatc
     rescue = by_a_person(world)
     rescue.brake = LateBrake(Fraction(97, 100), brake)
     rescued = timeless(rescue.carry_out(0))
-    assert (rescued.ending, rescued.braked.is_in_force, armed) == (Ending.DONE, True, set())
+    assert (rescued.ending, rescued.braked.is_in_force, armed) == (RunOutcome.DONE, True, set())
     assert [each.asked for each in world.members.values()] == [1, 1, 1]
 
 
@@ -290,7 +294,7 @@ def test_it_is_not_rescued_while_a_member_out_of_reach_arms_the_alarm(
         world = await prepared()
         world.tells, replica = tells, Replica(world, "a", holder="a")
         cut_off = CutOff(world, monkeypatch, room)
-        one = Healer(replica.dependencies(patience=0.0), replica.connect, lambda: None)
+        one = Healer(replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None)
 
         async def protect(seconds):
             end, outcomes = now() + seconds, []
@@ -333,7 +337,7 @@ class Outages:
         self._world = world
         self._replica = Replica(world, "a", holder="a")
         self._healer = Healer(
-            self._replica.dependencies(patience=0.0), self._replica.connect, lambda: None
+            self._replica.dependencies(wait_limit_seconds=0.0), self._replica.connect, lambda: None
         )
         self._sizes = [(each, each.db_size, each.in_use) for each in world.members.values()]
         world.leader = 3
@@ -382,7 +386,7 @@ def test_a_member_that_flaps_holds_up_the_turns_for_one_minute_of_an_outage(prep
     async def main():
         world = await prepared()
         replica = Replica(world, "a", holder="a")
-        presence = Presence(replica, 60.0)
+        presence = MemberPresence(replica, 60.0)
         up = {1: await client(replica).status(timeout=1)}
         world.members[1].stopped = True
         with pytest.raises(EtcdError) as refused:
@@ -390,16 +394,16 @@ def test_a_member_that_flaps_holds_up_the_turns_for_one_minute_of_an_outage(prep
         down = {1: refused.value}
 
         async def is_left_out_after_a_restart():
-            presence.note(up)
-            presence.note(down)
+            presence.record_statuses(up)
+            presence.record_statuses(down)
             await asyncio.sleep(25)
-            return bool(presence.left_out(down))
+            return bool(presence.members_to_leave_out(down))
 
         for _ in range(2):
             assert [await is_left_out_after_a_restart() for _ in range(3)] == [False, False, True]
             presence.note_writes()
             assert await is_left_out_after_a_restart()
-            presence.note(up)
+            presence.record_statuses(up)
             presence.note_writes()
 
     timeless(main())

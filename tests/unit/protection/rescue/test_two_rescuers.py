@@ -9,8 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.defrag.checks import cluster
-from etcdmaint.defrag.record import Ending
-from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.record import RunOutcome
+from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import Timing
 from etcdmaint.protection.rescue.rescue import Rescue
 from tests.unit.defrag.pretended import MIB, QUOTA, Rival, World, now, timeless
@@ -92,7 +92,7 @@ class Outage:
         return kind(self.etcd, name, holder=name, draw=self.draw)
 
     async def rescue(self, person, **timing):
-        deps = person.dependencies(patience=60.0, uid=person.epoch)
+        deps = person.dependencies(wait_limit_seconds=60.0, uid=person.epoch)
         deps = replace(deps, timing=Timing(**timing))
         rescue = Rescue(deps, history=self.history, reporter=self.history, connect=person.connect)
         return await rescue.carry_out(0.0)
@@ -114,11 +114,15 @@ class Outage:
 
 
 def defragment_the_first_again(outage, person):
-    return person.sweep(rule=Rule(all=True, members=frozenset({"m2"})), patience=60.0).run()
+    return person.sweep(
+        rule=DefragRule(all=True, members=frozenset({"m2"})), wait_limit_seconds=60.0
+    ).run()
 
 
 def defragment_only_the_leader(outage, person):
-    return person.sweep(rule=Rule(all=True, members=frozenset({"m1"})), patience=60.0).run()
+    return person.sweep(
+        rule=DefragRule(all=True, members=frozenset({"m1"})), wait_limit_seconds=60.0
+    ).run()
 
 
 def draw_pauses(monkeypatch, shares):
@@ -149,7 +153,7 @@ def test_the_pause_separates_two_rescues_that_begin_with_different_members(monke
         draw_pauses(monkeypatch, itertools.cycle(shares))
         outage = Outage(seed)
         endings = {each.ending for each in timeless(outage.two_at_once(Contrarian))}
-        assert (outage.etcd.clashes, endings) == ([], {Ending.DONE, Ending.HELD}), seed
+        assert (outage.etcd.clashes, endings) == ([], {RunOutcome.DONE, RunOutcome.HELD}), seed
 
 
 def test_the_pauses_are_spread_over_three_seconds(monkeypatch):
@@ -178,14 +182,14 @@ def test_a_latecomer_meets_no_later_member_even_after_its_shortest_pause(work, m
     for seed in range(24):
         outage = Outage(seed)
         rescued = timeless(outage.with_latecomer(work))
-        assert (outage.etcd.clashes, rescued.ending) == ([], Ending.DONE), seed
+        assert (outage.etcd.clashes, rescued.ending) == ([], RunOutcome.DONE), seed
 
 
 @pytest.mark.parametrize("seed", range(4))
 def test_a_rescue_pauses_only_before_its_first_member(seed, monkeypatch):
     draw_pauses(monkeypatch, [1.0])
     outage = Outage(seed)
-    assert timeless(outage.rescue(outage.person("ann"))).ending is Ending.DONE
+    assert timeless(outage.rescue(outage.person("ann"))).ending is RunOutcome.DONE
     gaps = [later[1] - earlier[2] for earlier, later in itertools.pairwise(outage.etcd.turns)]
     assert len(gaps) == 2
     assert max(gaps) < Timing().lockless_pause / 4
@@ -195,7 +199,7 @@ def test_a_run_whose_members_do_not_shrink_pauses_before_each(monkeypatch):
     """Without /metrics, no other run can tell that it has begun."""
     draw_pauses(monkeypatch, itertools.repeat(0.0))
     outage = Outage(1)
-    timeless(outage.person("ann").sweep(rule=Rule(all=True)).run())
+    timeless(outage.person("ann").sweep(rule=DefragRule(all=True)).run())
     gaps = [later[1] - earlier[2] for earlier, later in itertools.pairwise(outage.etcd.turns)]
     assert len(gaps) == 2
     assert min(gaps) > Timing().lockless_pause / 4
