@@ -19,7 +19,7 @@ from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from etcdmaint.compaction.election import KEY, State, request, run_round
+from etcdmaint.compaction.election import COMPACT_REV_KEY, ElectionState, election_txn, run_round
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.transport.access import Access
@@ -52,9 +52,9 @@ async def costs(folder: Path) -> str:
     with EtcdCluster(folder, size=1) as cluster:
         (member,) = cluster.members
         async with client_of(member) as client:
-            state = (await run_round(client, State())).state
+            state = (await run_round(client, ElectionState())).state
 
-            async def counted(what: str, begin: State, rounds: int) -> list[str]:
+            async def counted(what: str, begin: ElectionState, rounds: int) -> list[str]:
                 before = [rpcs(member, method) for method in methods]
                 held = begin
                 for _ in range(rounds):
@@ -64,7 +64,7 @@ async def costs(folder: Path) -> str:
                 spent = [(b - a) / rounds for a, b in zip(before, after, strict=True)]
                 return [what, *(f"{count:g}" for count in spent)]
 
-            rows = [await counted("won", state, 20), await counted("lost", State(), 20)]
+            rows = [await counted("won", state, 20), await counted("lost", ElectionState(), 20)]
     return table(["round", *methods], rows)
 
 
@@ -73,17 +73,17 @@ async def round_time(folder: Path) -> str:
     with EtcdCluster(folder, size=3) as cluster:
         leader = cluster.leader()
         async with client_of(leader) as client:
-            state = (await run_round(client, State())).state
+            state = (await run_round(client, ElectionState())).state
             rounds, bare = [], []
             for _ in range(ROUNDS):
                 begun = time.perf_counter()
                 state = (await run_round(client, state)).state
                 rounds.append(time.perf_counter() - begun)
                 begun = time.perf_counter()
-                answer = await client.txn(*request(state))
+                answer = await client.txn(*election_txn(state))
                 await client.compact(state.revision)
                 bare.append(time.perf_counter() - begun)
-                state = State(state.version + 1, answer.header.revision)
+                state = ElectionState(state.version + 1, answer.header.revision)
     ours, theirs = (statistics.median(values) * 1000 for values in (rounds, bare))
     rows = [["a round that is won", f"{ours:.2f}"], ["Txn and Compact alone", f"{theirs:.2f}"]]
     return table(
@@ -97,7 +97,7 @@ async def swaps(member: Member) -> AsyncIterator[list[float]]:
     at: list[float] = []
 
     async def note(client: MemberClient) -> None:
-        async with client.watch(KEY) as watch:
+        async with client.watch(COMPACT_REV_KEY) as watch:
             async for batch in watch:
                 at.extend(time.monotonic() for _ in batch.events)
 

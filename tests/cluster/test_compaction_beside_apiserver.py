@@ -14,7 +14,13 @@ from typing import cast
 
 import pytest
 
-from etcdmaint.compaction.election import KEY, Result, State, request, run_round
+from etcdmaint.compaction.election import (
+    COMPACT_REV_KEY,
+    ElectionState,
+    RoundResult,
+    election_txn,
+    run_round,
+)
 from etcdmaint.etcd import messages
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
@@ -62,7 +68,7 @@ async def watching(member: Member) -> AsyncIterator[Seen]:
     async with MemberClient(Endpoint.parse(member.client_url), Access()) as client:
 
         async def note() -> None:
-            async with client.watch(KEY) as watch:
+            async with client.watch(COMPACT_REV_KEY) as watch:
                 async for batch in watch:
                     for event in batch.events:
                         seen.versions.append(event.kv.version)
@@ -183,18 +189,20 @@ async def test_both_say_the_same_bytes(tmp_path: Path) -> None:
                 await asyncio.to_thread(plane.stop)
             async with MemberClient(Endpoint.parse(ours.url), Access()) as client:
                 key = read_key(member)
-                held = await run_round(client, State(key.version, key.head))
-                assert held.result is Result.WON
-                lost = await run_round(client, State(1, 1))
-                assert lost.result is Result.LOST
+                held = await run_round(client, ElectionState(key.version, key.head))
+                assert held.result is RoundResult.WON
+                lost = await run_round(client, ElectionState(1, 1))
+                assert lost.result is RoundResult.LOST
 
     said = theirs.messages()
-    elections = [body for body in said if KEY in body and body[:1] == b"\x0a" and len(body) > 50]
+    elections = [
+        body for body in said if COMPACT_REV_KEY in body and body[:1] == b"\x0a" and len(body) > 50
+    ]
     assert len(elections) >= 8
     states = {}
     for body in elections:
         txn = pb.TxnRequest.FromString(body)
-        state = State(txn.compare[0].version, int(txn.success[0].request_put.value))
+        state = ElectionState(txn.compare[0].version, int(txn.success[0].request_put.value))
         assert txn_bytes(state) == body
         states[state.version] = state
     # With the last of them, it may have been ended before it could ask for the compaction.
@@ -204,14 +212,14 @@ async def test_both_say_the_same_bytes(tmp_path: Path) -> None:
             assert pb.CompactionRequest(revision=state.revision).SerializeToString() in said
     # Ours, in the order in which they went over the wire: the swap, the compaction, the lost swap.
     assert ours.messages() == [
-        txn_bytes(State(key.version, key.head)),
+        txn_bytes(ElectionState(key.version, key.head)),
         pb.CompactionRequest(revision=key.head).SerializeToString(),
-        txn_bytes(State(1, 1)),
+        txn_bytes(ElectionState(1, 1)),
     ]
 
 
-def txn_bytes(state: State) -> bytes:
-    condition, then, otherwise = request(state)
+def txn_bytes(state: ElectionState) -> bytes:
+    condition, then, otherwise = election_txn(state)
     message = messages.txn_request(tuple(condition), tuple(then), tuple(otherwise))
     return bytes(message.SerializeToString())
 

@@ -13,7 +13,7 @@ from datetime import datetime
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
-from etcdmaint.compaction.election import Result
+from etcdmaint.compaction.election import RoundResult
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
@@ -103,7 +103,7 @@ async def running() -> AsyncIterator[tuple[Compactors, list[str]]]:
     """Real compactors while the `with` lasts, and the results of their rounds."""
     rounds: list[str] = []
 
-    def count(_: str, result: Result, by: int) -> None:
+    def count(_: str, result: RoundResult, by: int) -> None:
         rounds.extend([result.value] * by)
 
     compactors = Compactors(SystemClock(), count)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint.compaction.election import Result, State, run_round
+from etcdmaint.compaction.election import ElectionState, RoundResult, run_round
 from etcdmaint.errors import NoLeader, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
@@ -46,34 +46,40 @@ async def test_rounds_on_a_fresh_etcd(
     (member,) = cluster.members
     async with client_of(member.client_url) as client:
         head = read_key(member).head
-        first = await run_round(client, State())
-        assert first.result is Result.BOOTSTRAP
+        first = await run_round(client, ElectionState())
+        assert first.result is RoundResult.BOOTSTRAP
         assert read_key(member) == replace(
             read_key(member), version=1, value=b"0", mod_revision=head + 1, head=head + 1
         )
         put = member.gateway.put(b"a", b"1")
         won = await run_round(client, first.state)
-        assert (won.result, won.revision) == (Result.WON, put - 1)
+        assert (won.result, won.revision) == (RoundResult.WON, put - 1)
         assert compacted_to(member) == put - 1
         assert read_key(member).value == b"%d" % (put - 1)
 
-        lost = await run_round(client, State())
-        assert (lost.result, lost.state, lost.revision) == (Result.LOST, won.state, put - 1)
+        lost = await run_round(client, ElectionState())
+        assert (lost.result, lost.state, lost.revision) == (RoundResult.LOST, won.state, put - 1)
 
         member.gateway.compact(member.gateway.put(b"a", b"2"))
         benign = await run_round(client, won.state)
-        assert (benign.result, benign.revision) == (Result.ALREADY_COMPACTED, won.state.revision)
+        assert (benign.result, benign.revision) == (
+            RoundResult.ALREADY_COMPACTED,
+            won.state.revision,
+        )
 
         member.gateway.put(KEY, b"abc")
         rubbish = await run_round(client, benign.state)
-        assert (rubbish.result, rubbish.revision) == (Result.LOST, 0)
+        assert (rubbish.result, rubbish.revision) == (RoundResult.LOST, 0)
         assert rubbish.state.version == 4
 
         member.gateway.delete(KEY)
         gone = await run_round(client, rubbish.state)
-        assert (gone.result, gone.state) == (Result.LOST, State(0, read_key(member).head))
+        assert (gone.result, gone.state) == (
+            RoundResult.LOST,
+            ElectionState(0, read_key(member).head),
+        )
         again = await run_round(client, gone.state)
-        assert (again.result, again.revision) == (Result.WON, gone.state.revision)
+        assert (again.result, again.revision) == (RoundResult.WON, gone.state.revision)
 
 
 async def test_the_winner_costs_one_txn_and_one_compact_the_loser_one_txn(
@@ -83,7 +89,7 @@ async def test_the_winner_costs_one_txn_and_one_compact_the_loser_one_txn(
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     async with client_of(member.client_url) as client:
-        state = (await run_round(client, State())).state
+        state = (await run_round(client, ElectionState())).state
 
         def counted() -> list[int]:
             return [all_rpcs(cluster, rpc) for rpc in ("Txn", "Compact", "Range", "Put")]
@@ -93,7 +99,7 @@ async def test_the_winner_costs_one_txn_and_one_compact_the_loser_one_txn(
         await run_round(client, state)
         won = counted()
         assert [b - a for a, b in zip(before, won, strict=True)] == [1, 1, 0, 0]
-        await run_round(client, State())
+        await run_round(client, ElectionState())
         assert [b - a for a, b in zip(won, counted(), strict=True)] == [1, 0, 0, 0]
         assert read_key(member).head == head + 1
 
@@ -289,7 +295,7 @@ async def test_a_user_who_may_write_but_not_compact_leaves_the_election_to_other
         else:
             assert rounds[:4] == ["error"] * 4
             assert isinstance(compactor.progress.error, PermissionDenied)
-            assert compactor.state.barred
+            assert compactor.state.may_not_compact
             assert read_key(member).version == 1
 
 

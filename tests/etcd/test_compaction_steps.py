@@ -52,7 +52,7 @@ async def test_steps_stay_below_the_quota_and_hold_one_round_of_the_election(clu
     await fill(cluster, 0.7)
     history = await compact(cluster)
     assert (history.key_version, history.key_revision) == (1, history.compacted_revision)
-    assert history.kept == 1, "the write of that key"
+    assert history.uncompacted_revisions == 1, "the write of that key"
     assert committed_size(cluster.members[0]) < 0.95 * QUOTA
 
 
@@ -62,13 +62,13 @@ async def test_old_revisions_are_found_inside_transactions(cluster):
             secret = PutOp(b"/registry/secrets/a/%d" % n, b"x" * 100_000)
             await client.txn([], [secret, PutOp(b"/registry/leases/a/pulse", b"")])
     settle(cluster)
-    assert (await compact(cluster)).kept == 1
+    assert (await compact(cluster)).uncompacted_revisions == 1
     assert committed_size(cluster.members[0]) < 0.95 * QUOTA
 
 
 async def test_the_ends_of_leases_are_compacted_one_by_one(cluster):
     expire_events_between_secrets(cluster, 0.6, leases=12)
-    assert (await compact(cluster)).kept == 1
+    assert (await compact(cluster)).uncompacted_revisions == 1
     assert committed_size(cluster.members[0]) < 0.95 * QUOTA
 
 
@@ -81,7 +81,7 @@ async def test_the_end_of_a_lease_whose_copies_would_fill_etcd_is_not_compacted(
 
 async def test_large_values_that_lie_elsewhere_cost_no_further_walk(cluster):
     await fill(cluster, 0.7, between=False)
-    assert (await compact(cluster)).kept == 1
+    assert (await compact(cluster)).uncompacted_revisions == 1
     assert len(compactions(cluster.members[0])) == 1
 
 
@@ -90,7 +90,7 @@ async def test_history_after_the_large_values_is_not_taken_in_their_small_steps(
     (member,) = cluster.members
     for _ in range(600):
         member.gateway.put(b"/registry/leases/a/pulse", b"")
-    assert (await compact(cluster)).kept == 1
+    assert (await compact(cluster)).uncompacted_revisions == 1
     *_, (before, _), (last, _) = compactions(member)
     assert last - before > 100
     assert committed_size(member) < 0.95 * QUOTA
@@ -127,7 +127,7 @@ async def test_where_no_step_fits_nothing_is_compacted_until_nospace_is_armed(cl
     assert len(compactions(member)) == 0
     alarm = {"action": "ACTIVATE", "memberID": str(member.id), "alarm": "NOSPACE"}
     member.gateway.post("/v3/maintenance/alarm", alarm)
-    assert (await compact(cluster)).kept == 0
+    assert (await compact(cluster)).uncompacted_revisions == 0
     assert len(compactions(member)) == 1
 
 
@@ -157,5 +157,5 @@ async def test_the_end_of_a_lease_whose_keys_lie_beside_no_large_value_is_compac
         if n == 10:
             door.post("/v3/lease/revoke", {"ID": lease})
     settle(cluster)
-    assert (await compact(cluster)).kept == 1
+    assert (await compact(cluster)).uncompacted_revisions == 1
     assert committed_size(cluster.members[0]) < 0.95 * QUOTA

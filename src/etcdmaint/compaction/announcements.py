@@ -4,7 +4,7 @@ The winner of an election writes a revision into that key, and then compacts to 
 to compact, and a mirror copies the key without the compaction. So an *announcement* stays pending until etcd
 shows the compaction. `Progress` adds the announcements. Only the operator's leading replica calls `confirm`.
 
-The `witness` observes how far etcd is compacted. Its `evidence` is None before the first observation. Then
+The `observer` observes how far etcd is compacted. Its `evidence` is None before the first observation. Then
 `evidence.revision` is known to be compacted, and `evidence.oldest_readable_revision` is a revision that could still be read.
 """
 
@@ -16,7 +16,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.clock import Clock
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import voter_clients
 from etcdmaint.health.compacted import CompactionObserver, compacted_revision_in
@@ -47,7 +47,7 @@ class Announcement:
 class AnnouncementTracker:
     """The compactions of one store that are known to be carried out, and the announcements after them.
 
-    `succeed` sets `is_current` and clears `is_broken`. `confirm` does the reverse when etcd shows that an
+    `record_compaction` sets `is_current` and clears `is_broken`. `confirm` does the reverse when etcd shows that an
     overdue announcement is not carried out. Neither is set while nothing is known yet.
     """
 
@@ -78,7 +78,7 @@ class AnnouncementTracker:
         # Keep the oldest, which shows how long the wait has lasted, and the newest, about which etcd is asked.
         del self.pending[1:-_MAX_PENDING]
 
-    def succeed(self, revision: int, at: datetime) -> None:
+    def record_compaction(self, revision: int, at: datetime) -> None:
         """Record that a compaction to this revision was carried out at this time."""
         self._settle(revision)
         self.at = max(at, self.at or at)
@@ -86,7 +86,7 @@ class AnnouncementTracker:
         self.is_broken = False
         self.error = None
 
-    def wait_anew(self) -> None:
+    def restart_waits(self) -> None:
         """Start the wait for each pending announcement again, because the interval has changed."""
         self.pending = [replace(each, since=self.clock.monotonic()) for each in self.pending]
 
@@ -98,21 +98,25 @@ class AnnouncementTracker:
         self._has_baseline = False
 
     async def confirm(
-        self, witness: CompactionObserver, cluster: ClusterClient, interval: float, head: int
+        self,
+        observer: CompactionObserver,
+        cluster: ClusterClient,
+        interval: float,
+        current_revision: int,
     ) -> None:
         """Settle announcements by what the observer knows, and ask etcd if they have waited too long.
 
-        It sets `is_broken` if the oldest is still not carried out after two intervals. `head` is a recent
+        It sets `is_broken` if the oldest is still not carried out after two intervals. `current_revision` is a recent
         revision of the store.
         """
         self.is_followed = True
-        if witness.evidence is not None:
-            self._apply_observation(witness)
+        if observer.evidence is not None:
+            self._apply_observation(observer)
             # Pass each compacted revision to the witness only once. It may learn of a restore before the next
             # round does, and must not get the revision from before the restore again.
             if self.revision > self._reported_revision:
                 self._reported_revision = self.revision
-                witness.record(self.revision, head, self._now)
+                observer.record(self.revision, current_revision, self._now)
         if not self.pending:
             return
         oldest = self.pending[0]
@@ -128,7 +132,9 @@ class AnnouncementTracker:
             return
         self._asked_for = newest
         try:
-            await self._ask(witness, cluster, newest or oldest, head, is_overdue=is_overdue)
+            await self._ask(
+                observer, cluster, newest or oldest, current_revision, is_overdue=is_overdue
+            )
         except EtcdError as error:
             self._voter_index += 1
             self.error = error if is_overdue else None
@@ -151,10 +157,10 @@ class AnnouncementTracker:
 
     async def _ask(
         self,
-        witness: CompactionObserver,
+        observer: CompactionObserver,
         cluster: ClusterClient,
         wanted: Announcement,
-        head: int,
+        current_revision: int,
         *,
         is_overdue: bool,
     ) -> None:
@@ -163,37 +169,37 @@ class AnnouncementTracker:
         by_metrics = await _read_metrics(cluster, list(voters), wanted.revision)
         member = list(voters.values())[self._voter_index % len(voters)]
         if by_metrics is not None:
-            witness.record(by_metrics, head, self._now)
-        elif witness.evidence is None:
-            await witness.poll(member, KEY, head, self._now)
-        self._apply_observation(witness)
+            observer.record(by_metrics, current_revision, self._now)
+        elif observer.evidence is None:
+            await observer.poll(member, COMPACT_REV_KEY, current_revision, self._now)
+        self._apply_observation(observer)
         # The only member with /metrics may lag, so a read has the last word.
         needs_read = by_metrics is None or is_overdue
-        observed = witness.evidence
+        observed = observer.evidence
         if (
             needs_read
             and observed
             and wanted in self.pending
             and wanted.revision > observed.oldest_readable_revision
         ):
-            await witness.is_compacted(member, KEY, wanted.revision - 1, self._now)
-            self._apply_observation(witness)
+            await observer.is_compacted(member, COMPACT_REV_KEY, wanted.revision - 1, self._now)
+            self._apply_observation(observer)
 
-    def _apply_observation(self, witness: CompactionObserver) -> None:
+    def _apply_observation(self, observer: CompactionObserver) -> None:
         """Settle the announcements that the observer has seen carried out."""
-        if (observed := witness.evidence) is None:
+        if (observed := observer.evidence) is None:
             return
         done = [each for each in self.pending if each.revision <= observed.revision]
         if self._has_baseline:
             # A mirror can announce what was compacted long ago, so the revision must have moved.
             if done and observed.revision > self.revision:
-                self.succeed(observed.revision, done[-1].at or self.clock.now())
+                self.record_compaction(observed.revision, done[-1].at or self.clock.now())
             self.revision = max(self.revision, observed.revision)
             return
         self._has_baseline = True
         # The first observation shows a success only if it matches an announcement that was seen to arrive.
         if done and done[-1].revision == observed.revision and done[-1].at:
-            self.succeed(observed.revision, done[-1].at)
+            self.record_compaction(observed.revision, done[-1].at)
         elif self.pending:
             self.is_current = False
         self._settle(observed.revision)

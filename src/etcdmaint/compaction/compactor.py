@@ -20,13 +20,13 @@ from typing import Protocol
 
 from etcdmaint.clock import Clock, wait_for_event
 from etcdmaint.compaction.election import (
-    KEY,
-    Result,
+    COMPACT_REV_KEY,
+    ElectionState,
     Round,
-    State,
-    advertised,
-    ask_until_sent,
+    RoundResult,
+    announced_revision,
     read_key,
+    run_round_on_any_voter,
 )
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.errors import EtcdError, MemberUnreachable, PermissionDenied
@@ -46,10 +46,10 @@ _COMPARISON_SECONDS = 2.0
 _Key = tuple[tuple[str, ...], int]
 
 
-class Count(Protocol):
+class RoundCounter(Protocol):
     """Counts rounds for a metric."""
 
-    def __call__(self, cluster: str, result: Result, by: int, /, *owner: str) -> None:
+    def __call__(self, cluster: str, result: RoundResult, by: int, /, *owner: str) -> None:
         """Add to the rounds of a cluster (its ID in hexadecimal) with that result."""
 
 
@@ -79,12 +79,12 @@ class Compactor:
     `_restart_interval` begins the wait anew, without a round.
     """
 
-    def __init__(self, first: Participant, clock: Clock, count: Count) -> None:
+    def __init__(self, first: Participant, clock: Clock, count: RoundCounter) -> None:
         self.cluster_id = first.cluster.cluster_id
         self.owner = first.owner
         self.participants = [first]
         self.progress = Progress(clock, first.interval)
-        self.state = State()
+        self.state = ElectionState()
         self._clock = clock
         self._count = count
         self._first_voter = 0
@@ -125,7 +125,7 @@ class Compactor:
     async def run(self) -> None:
         """Run rounds, and watch the key, until cancelled."""
         # Show each series of the metric from the start, at 0.
-        for result in Result:
+        for result in RoundResult:
             self._count(format_id(self.cluster_id), result, 0, *self.owner)
         async with TaskGroup() as group:
             group.create_task(self._run_rounds())
@@ -162,7 +162,7 @@ class Compactor:
         except EtcdError:
             pass
         else:
-            self.state = State(kv.version if kv else 0, head)
+            self.state = ElectionState(kv.version if kv else 0, head)
             if self._is_denied:
                 self._end_denial()
                 self.progress.error = None
@@ -185,21 +185,21 @@ class Compactor:
                 log.warning("leaving out a regular compaction", extra={"error": reason})
                 return
             await self._compare_members()
-            outcome = await ask_until_sent(
+            outcome = await run_round_on_any_voter(
                 self._voters(), self.state, require_room=self.in_use.require_room
             )
         except MembersDiffer as error:
             cluster = format_id(self.cluster_id)
             log.warning("not compacting", extra={"cluster": cluster, "error": str(error)})
-            self._count(cluster, Result.ERROR, 1, *self.owner)
+            self._count(cluster, RoundResult.ERROR, 1, *self.owner)
             self.progress.error = error
             return
         except EtcdError as error:
-            outcome = Round(Result.ERROR, self.state, error=error)
+            outcome = Round(RoundResult.ERROR, self.state, error=error)
         self._count(format_id(self.cluster_id), outcome.result, 1, *self.owner)
         log_fields = {"cluster": format_id(self.cluster_id), "result": outcome.result.value}
         # etcd is at a lower revision than at the last round.
-        if outcome.new_world:
+        if outcome.store_was_restored:
             log.warning(
                 "etcd was restored from a snapshot: compaction starts again", extra=log_fields
             )
@@ -210,7 +210,7 @@ class Compactor:
             )
             self._try_another(outcome.error)
         # RAW is a compaction without the election, because etcd refuses the election's write under NOSPACE.
-        elif outcome.result in (Result.WON, Result.RAW):
+        elif outcome.result in (RoundResult.WON, RoundResult.RAW):
             # Two etcds can have the same cluster ID, so the line also names the object that asks.
             owner = {"object": "/".join(self.owner[:2])} if self.owner else {}
             log.info("compacted", extra={**owner, **log_fields, "revision": outcome.revision})
@@ -218,7 +218,7 @@ class Compactor:
         # The round has learned etcd's revision, so this connection may read the key.
         if outcome.state.revision:
             self._end_denial()
-        self.progress.round_over(outcome)
+        self.progress.record_round(outcome)
 
     async def _compare_members(self) -> None:
         """Raise MembersDiffer if the members have different data. Raises EtcdError."""
@@ -252,18 +252,22 @@ class Compactor:
         kv, head = await read_key(voter)
         await self._key_read(kv, kv.mod_revision if kv else head, head)
         # The key's value is no valid revision.
-        if advertised(kv, head) is None:
+        if announced_revision(kv, head) is None:
             return
-        async with voter.watch(KEY, start_revision=head) as changes:
+        async with voter.watch(COMPACT_REV_KEY, start_revision=head) as changes:
             async for batch in changes:
                 if batch.events:
                     last = batch.events[-1].kv
                     await self._key_read(last, last.mod_revision, batch.header.revision)
 
-    async def _key_read(self, kv: KeyValue | None, key_revision: int, head: int) -> None:
+    async def _key_read(
+        self, kv: KeyValue | None, key_revision: int, current_revision: int
+    ) -> None:
         async with self._in_round:
             version = kv.version if kv else 0
-            self.progress.key_read(version, key_revision, advertised(kv, head) or 0)
+            self.progress.record_key_read(
+                version, key_revision, announced_revision(kv, current_revision) or 0
+            )
 
     def _voters(self) -> list[MemberClient]:
         """Return the voters that can be asked. Each failure puts another one first. Raises EtcdError."""
@@ -281,7 +285,7 @@ class Compactor:
 class Compactors:
     """All compactors of this process. They work only while `run` runs."""
 
-    def __init__(self, clock: Clock, count: Count) -> None:
+    def __init__(self, clock: Clock, count: RoundCounter) -> None:
         self._clock = clock
         self._count = count
         self._compactors: dict[_Key, Compactor] = {}

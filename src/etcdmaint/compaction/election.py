@@ -30,10 +30,10 @@ from etcdmaint.etcd.types import Compare, KeyValue, Op, PutOp, RangeOp, RangeRes
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
-KEY = b"compact_rev_key"
-PHYSICAL_TIMEOUT = 300.0
+COMPACT_REV_KEY = b"compact_rev_key"
+PHYSICAL_TIMEOUT_SECONDS = 300.0
 """Seconds to wait for a physical compaction."""
-OTHERS_TIMEOUT = 60.0
+OTHERS_TIMEOUT_SECONDS = 60.0
 """Seconds to wait for each member to finish a compaction that etcd has already accepted."""
 ALWAYS_COMPACTED = -1
 """A revision for which etcd checks the caller's role, and then answers that it is compacted."""
@@ -43,7 +43,7 @@ _DECIMAL = re.compile(rb"[+-]?[0-9]{1,19}")
 _RequireRoom = Callable[["MemberClient", int], Awaitable[None]]
 
 
-class Result(StrEnum):
+class RoundResult(StrEnum):
     """How a round ended."""
 
     WON = "won"
@@ -58,93 +58,97 @@ class Result(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class State:
+class ElectionState:
     """What one compactor remembers from round to round.
 
     `version` is the key's version that it expects to find, or 0 for no key. `revision` is the store's revision
-    at its last round, or 0 before the first. `barred` means that etcd lets it write the key, but not compact.
+    at its last round, or 0 before the first. `may_not_compact` means that etcd lets it write the key, but not compact.
     It must not win then, because no compactor would compact in that interval.
     """
 
     version: int = 0
     revision: int = 0
-    barred: bool = False
+    may_not_compact: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Round:
     """The outcome of a round, with the `state` for the next one."""
 
-    result: Result
-    state: State
+    result: RoundResult
+    state: ElectionState
     revision: int = 0
     """The revision that this round has compacted to, or that the winner announces. 0 if it learned none."""
-    swapped: bool = False
+    wrote_key: bool = False
     """Whether the key was written. The election is then won, even if the compaction has failed."""
     key_revision: int = 0
     """The revision at which the key got the version that `state` has. 0 if the key was not seen."""
-    new_world: bool = False
+    store_was_restored: bool = False
     """Whether the store is below the remembered revision, as after a restore. The old state is then void."""
     nospace: bool = False
     """Whether etcd has refused the election because the NOSPACE alarm is armed."""
     error: EtcdError | None = None
 
 
-def request(state: State) -> tuple[list[Compare], list[Op], list[Op]]:
+def election_txn(state: ElectionState) -> tuple[list[Compare], list[Op], list[Op]]:
     """Return the If, Then and Else of a round's transaction, exactly as kube-apiserver sends them."""
     return (
-        [Compare.version(KEY, state.version)],
-        [PutOp(KEY, b"%d" % state.revision)],
-        [RangeOp(KEY)],
+        [Compare.version(COMPACT_REV_KEY, state.version)],
+        [PutOp(COMPACT_REV_KEY, b"%d" % state.revision)],
+        [RangeOp(COMPACT_REV_KEY)],
     )
 
 
-def decide(state: State, answer: TxnResult) -> Round:
+def decide(state: ElectionState, answer: TxnResult) -> Round:
     """Return the round that the transaction's answer means. It sends nothing: a winner has yet to compact."""
     head = answer.header.revision
     swapped = answer.succeeded
     if head < state.revision:
         # Restored from a snapshot: neither the version nor the revision that we know are of this store.
-        result = Result.BOOTSTRAP if swapped else Result.LOST
-        return Round(result, State(), swapped=swapped, new_world=True)
+        result = RoundResult.BOOTSTRAP if swapped else RoundResult.LOST
+        return Round(result, ElectionState(), wrote_key=swapped, store_was_restored=True)
     if swapped:
-        result = Result.WON if state.revision else Result.BOOTSTRAP
-        return Round(result, State(state.version + 1, head), swapped=True, key_revision=head)
+        result = RoundResult.WON if state.revision else RoundResult.BOOTSTRAP
+        return Round(
+            result, ElectionState(state.version + 1, head), wrote_key=True, key_revision=head
+        )
     response = answer.responses[0] if answer.responses else None
     kv = response.kvs[0] if isinstance(response, RangeResult) and response.kvs else None
-    return replace(_round_after_read(Result.LOST, kv, head), revision=advertised(kv, head) or 0)
+    return replace(
+        _round_after_read(RoundResult.LOST, kv, head), revision=announced_revision(kv, head) or 0
+    )
 
 
-def _round_after_read(result: Result, kv: KeyValue | None, head: int) -> Round:
+def _round_after_read(result: RoundResult, kv: KeyValue | None, current_revision: int) -> Round:
     """Return a round that has only read the key. A key that does not exist has the version 0."""
-    state = State(kv.version if kv else 0, head)
-    return Round(result, state, key_revision=kv.mod_revision if kv else head)
+    state = ElectionState(kv.version if kv else 0, current_revision)
+    return Round(result, state, key_revision=kv.mod_revision if kv else current_revision)
 
 
-def advertised(kv: KeyValue | None, head: int) -> int | None:
+def announced_revision(kv: KeyValue | None, current_revision: int) -> int | None:
     """Return the revision that the key announces as compacted: 0 for no key, and None for an invalid value.
 
-    `head` is the store's revision. A value above it is invalid, because nothing there can be compacted.
+    `current_revision` is the store's revision. A value above it is invalid, because nothing there can be compacted.
     """
     if kv is None:
         return 0
     if not _DECIMAL.fullmatch(kv.value):
         return None
     revision = int(kv.value)
-    return revision if 0 <= revision <= head else None
+    return revision if 0 <= revision <= current_revision else None
 
 
 async def read_key(
     member: MemberClient, *, timeout: float | None = None
 ) -> tuple[KeyValue | None, int]:
     """Return the key, or None if it does not exist, and the store's revision (RPC Range). Raises EtcdError."""
-    answer = await member.range(KEY, timeout=timeout)
+    answer = await member.range(COMPACT_REV_KEY, timeout=timeout)
     return (answer.kvs[0] if answer.kvs else None), answer.header.revision
 
 
 async def run_round(
     member: MemberClient,
-    state: State,
+    state: ElectionState,
     *,
     others: Sequence[MemberClient] = (),
     timeout: float | None = None,
@@ -162,35 +166,37 @@ async def run_round(
     """
     keyless = once and not (state.version or await may_store_kubernetes(member, timeout))
     try:
-        if state.barred:
+        if state.may_not_compact:
             # Test the right to compact before contending again. Revision 1 is the empty store, so this
             # removes nothing.
             with contextlib.suppress(RevisionCompacted):
                 await member.compact(1, timeout=timeout)
-            state = replace(state, barred=False)
+            state = replace(state, may_not_compact=False)
         # No key has the version -1, so a `keyless` transaction fails its comparison, and only reads the key.
         # The answer still shows NOSPACE, a restore and another compactor.
-        answer = await member.txn(*request(State(-1) if keyless else state), timeout=timeout)
+        answer = await member.txn(
+            *election_txn(ElectionState(-1) if keyless else state), timeout=timeout
+        )
     except SpaceExceeded as refusal:
         outcome = await _without_election(member, others, state, refusal, timeout, require_room)
         return replace(outcome, nospace=True)
     except EtcdError as error:
-        return Round(Result.ERROR, state, error=error)
+        return Round(RoundResult.ERROR, state, error=error)
     outcome = decide(state, answer)
     # `decide` takes the failed comparison for a loss. But if the key is still absent (version 0), nobody else
     # contends, and the round is won unless the store was restored.
-    if keyless and not (outcome.new_world or outcome.state.version):
-        outcome = replace(outcome, result=Result.WON)
-    if outcome.result is not Result.WON:
+    if keyless and not (outcome.store_was_restored or outcome.state.version):
+        outcome = replace(outcome, result=RoundResult.WON)
+    if outcome.result is not RoundResult.WON:
         return outcome
     return await _await_compaction(
         member.compact(state.revision, timeout=timeout), state.revision, outcome
     )
 
 
-async def ask_until_sent(
+async def run_round_on_any_voter(
     voters: Sequence[MemberClient],
-    state: State,
+    state: ElectionState,
     *,
     timeout: float | None = None,
     require_room: _RequireRoom | None = None,
@@ -206,7 +212,7 @@ async def ask_until_sent(
         outcome = await run_round(
             voter, state, others=others, timeout=timeout, require_room=require_room, once=once
         )
-        if outcome.swapped or not isinstance(outcome.error, MemberUnreachable):
+        if outcome.wrote_key or not isinstance(outcome.error, MemberUnreachable):
             break
     return outcome
 
@@ -240,7 +246,7 @@ async def compact_physically(
     revision: int,
     timeout: float,
     *,
-    others_timeout: float = OTHERS_TIMEOUT,
+    others_timeout: float = OTHERS_TIMEOUT_SECONDS,
 ) -> None:
     """Compact to this revision, and wait for all members, so that their sizes in use are current.
 
@@ -262,7 +268,7 @@ async def compact_physically(
 async def _without_election(
     member: MemberClient,
     others: Sequence[MemberClient],
-    state: State,
+    state: ElectionState,
     refusal: SpaceExceeded,
     timeout: float | None,
     require_room: _RequireRoom | None,
@@ -276,18 +282,18 @@ async def _without_election(
     try:
         kv, head = await read_key(member, timeout=timeout)
     except EtcdError as error:
-        return Round(Result.ERROR, state, error=error)
+        return Round(RoundResult.ERROR, state, error=error)
     if head < state.revision:
-        return Round(Result.ERROR, State(), new_world=True, error=refusal)
-    outcome = _round_after_read(Result.RAW, kv, head)
+        return Round(RoundResult.ERROR, ElectionState(), store_was_restored=True, error=refusal)
+    outcome = _round_after_read(RoundResult.RAW, kv, head)
     # Before the first round, or after a restore, there is no revision of one interval ago to compact to.
     if state.revision == 0:
-        return replace(outcome, result=Result.ERROR, error=refusal)
+        return replace(outcome, result=RoundResult.ERROR, error=refusal)
 
     async def compact() -> None:
         if require_room is not None:
             await require_room(member, state.revision)
-        await compact_physically(member, others, state.revision, PHYSICAL_TIMEOUT)
+        await compact_physically(member, others, state.revision, PHYSICAL_TIMEOUT_SECONDS)
 
     return await _await_compaction(compact(), state.revision, outcome)
 
@@ -297,11 +303,11 @@ async def _await_compaction(compaction: Awaitable[object], revision: int, outcom
     try:
         await compaction
     except RevisionCompacted:
-        return replace(outcome, result=Result.ALREADY_COMPACTED, revision=revision)
+        return replace(outcome, result=RoundResult.ALREADY_COMPACTED, revision=revision)
     except PermissionDenied as error:
-        barred = replace(outcome.state, barred=True)
-        return replace(outcome, result=Result.ERROR, state=barred, error=error)
+        barred = replace(outcome.state, may_not_compact=True)
+        return replace(outcome, result=RoundResult.ERROR, state=barred, error=error)
     except EtcdError as error:
         # Not tried again: the next round compacts to a newer revision.
-        return replace(outcome, result=Result.ERROR, error=error)
+        return replace(outcome, result=RoundResult.ERROR, error=error)
     return replace(outcome, revision=revision)

@@ -16,11 +16,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdmaint.compaction.election import (
-    KEY,
-    State,
-    advertised,
+    COMPACT_REV_KEY,
+    ElectionState,
+    announced_revision,
+    election_txn,
     read_key,
-    request,
     wait_for_compaction,
 )
 from etcdmaint.compaction.key_readers import may_store_kubernetes
@@ -46,7 +46,7 @@ class History:
     key_revision: int | None
 
     @property
-    def kept(self) -> int:
+    def uncompacted_revisions(self) -> int:
         """How many revisions are not compacted."""
         return max(self.revision - self.compacted_revision, 0)
 
@@ -58,7 +58,7 @@ async def read_history(member: MemberClient, *, timeout: float | None = None) ->
         revision=head,
         compacted_revision=await read_compacted(member, timeout=timeout),
         key_version=kv.version if kv else 0,
-        key_revision=advertised(kv, head),
+        key_revision=announced_revision(kv, head),
     )
 
 
@@ -69,14 +69,14 @@ async def read_compacted(member: MemberClient, *, timeout: float | None = None) 
     whether anything is compacted, because that watch would otherwise never be cancelled.
     """
     try:
-        await member.range(KEY, revision=1, timeout=timeout)
+        await member.range(COMPACT_REV_KEY, revision=1, timeout=timeout)
     except RevisionCompacted:
         pass
     else:
         return 0
     try:
         async with asyncio.timeout(_ANSWER_TIMEOUT if timeout is None else timeout):
-            async with member.watch(KEY, start_revision=1) as changes:
+            async with member.watch(COMPACT_REV_KEY, start_revision=1) as changes:
                 async for _ in changes:
                     continue
     except RevisionCompacted as cancellation:
@@ -132,10 +132,10 @@ class ManualCompaction:
             version or await may_store_kubernetes(member, self.timeout)
         ):
             return False
-        swap = request(State(version, revision))
+        swap = election_txn(ElectionState(version, revision))
         return (await member.txn(*swap, timeout=self.timeout)).succeeded
 
     async def _read_key(self, member: MemberClient) -> tuple[int, int]:
         """Return the key's version, and the revision that it announces. An invalid value counts as 0."""
         kv, head = await read_key(member, timeout=self.timeout)
-        return kv.version if kv else 0, advertised(kv, head) or 0
+        return kv.version if kv else 0, announced_revision(kv, head) or 0

@@ -5,7 +5,7 @@ Those packages own the Protocols that are implemented here, so that none of them
 
 from __future__ import annotations
 
-from etcdmaint.compaction.election import Result
+from etcdmaint.compaction.election import RoundResult
 from etcdmaint.defrag.run import Instrumentation
 from etcdmaint.observability import metrics
 
@@ -79,7 +79,7 @@ class Defragmentations(Instrumentation):
         metrics.LEADERSHIP_TRANSFERS.labels(result).inc()
 
 
-def count_round(cluster: str, result: Result, by: int, *owner: str) -> None:
+def count_round(cluster: str, result: RoundResult, by: int, *owner: str) -> None:
     """Implements `compaction.compactor.Count`; `owner` is the namespace, name and kind of an object, if any."""
     metrics.COMPACTION_ROUNDS.labels(cluster, result, *(owner or ("", "", ""))).inc(by)
 

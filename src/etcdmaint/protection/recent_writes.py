@@ -164,7 +164,7 @@ async def read_past_writes(member: MemberClient) -> PastWrites:
     with suppress(EtcdError, TimeoutError):
         async with asyncio.timeout(_READ_SECONDS):
             history = await read_history(member)
-            kept = history.kept
+            kept = history.uncompacted_revisions
             async with aclosing(latest_changes(member, history.revision, kept - 1)) as windows:
                 async for window in windows:
                     changes = window

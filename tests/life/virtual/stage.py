@@ -21,7 +21,7 @@ from etcdmaint import operator
 from etcdmaint.cli.commands.connect import NAME, NAMESPACE
 from etcdmaint.cli.compaction.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.scheduling.schedule import jitter
 from etcdmaint.errors import EtcdmaintError
@@ -332,9 +332,9 @@ class VirtualStage(logging.Handler):
         while True:
             etcd = self.etcd
             if etcd.door and self.api.up and not etcd.refuses(etcd.door):
-                found = kv.version if (kv := etcd.store.get(KEY)) else 0
+                found = kv.version if (kv := etcd.store.get(COMPACT_REV_KEY)) else 0
                 if found == version:
-                    etcd.change([(KEY, (b"%d" % revision, 0))])
+                    etcd.change([(COMPACT_REV_KEY, (b"%d" % revision, 0))])
                     if etcd.store.compacted < revision <= etcd.store.revision:
                         etcd.compact(revision)
                 version, revision = found + (found == version), etcd.store.revision
@@ -443,7 +443,7 @@ class VirtualStage(logging.Handler):
 
         try:
             with mock.patch(
-                "etcdmaint.cli.compaction.stepping._Store.read_beside", nothing_is_copied
+                "etcdmaint.cli.compaction.stepping._Store.read_neighbor_values", nothing_is_copied
             ):
                 async with asyncio.timeout(900):
                     await (chore.migrate() if kind == "migration" else chore.purge())

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
-from etcdmaint.compaction.election import Result
+from etcdmaint.compaction.election import RoundResult
 from tests.unit.clock import FakeClock, settle
 from tests.unit.compaction.stepped import FakeCluster, WatchedStore
 
@@ -23,7 +23,7 @@ class World:
         self.rounds: list[str] = []
         self.compactors = Compactors(self.clock, self._count)
 
-    def _count(self, cluster: str, result: Result, by: int, *_: str) -> None:
+    def _count(self, cluster: str, result: RoundResult, by: int, *_: str) -> None:
         self.rounds += [result.value] * by
 
     def join(

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import FutureRevision, PermissionDenied, RevisionCompacted, SpaceExceeded
 from etcdmaint.etcd.types import Header, KeyValue, PutOp, TxnResult
 from tests.unit.defrag.interference import Scene, SceneCluster
@@ -25,14 +25,20 @@ class HistoryScene(Scene, Rival):
 
     @property
     def announced(self):
-        return int(self.world.keys[KEY].value) if KEY in self.world.keys else None
+        return (
+            int(self.world.keys[COMPACT_REV_KEY].value)
+            if COMPACT_REV_KEY in self.world.keys
+            else None
+        )
 
     def announce(self, revision):
         """Write the key, as the winner of a round does."""
         world = self.world
         world.revision += 1
-        version = world.keys[KEY].version + 1 if KEY in world.keys else 1
-        world.keys[KEY] = KeyValue(KEY, b"%d" % revision, version, 1, world.revision)
+        version = world.keys[COMPACT_REV_KEY].version + 1 if COMPACT_REV_KEY in world.keys else 1
+        world.keys[COMPACT_REV_KEY] = KeyValue(
+            COMPACT_REV_KEY, b"%d" % revision, version, 1, world.revision
+        )
 
     async def connect(self, *_, **__):
         return _Cluster(self)
@@ -62,14 +68,16 @@ class _Client(PretendedClient):
         raise FutureRevision("future") if self._process.root else PermissionDenied("no role")
 
     async def txn(self, compare, success, failure=(), *, timeout):
-        if success[0].key != KEY:
+        if success[0].key != COMPACT_REV_KEY:
             return await super().txn(compare, success, timeout=timeout)
         world, (change,) = self._world, success
 
         def carry_out():
             if world.nospace and isinstance(change, PutOp):
                 raise SpaceExceeded("NOSPACE")
-            holds = all(getattr(world.keys.get(KEY), c.target, 0) == c.operand for c in compare)
+            holds = all(
+                getattr(world.keys.get(COMPACT_REV_KEY), c.target, 0) == c.operand for c in compare
+            )
             if holds:
                 assert isinstance(change, PutOp), "compact_rev_key was deleted"
                 self._process.announce(int(change.value))

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import (
     EtcdError,
     FutureRevision,
@@ -61,7 +61,7 @@ class InMemoryStore:
         """Somebody writes the key."""
         self.revision += 1
         created = self.kv.create_revision if self.kv else self.revision
-        self.kv = KeyValue(KEY, value, self.version + 1, created, self.revision)
+        self.kv = KeyValue(COMPACT_REV_KEY, value, self.version + 1, created, self.revision)
 
     def delete(self) -> None:
         """Somebody deletes the key."""
@@ -82,7 +82,7 @@ class InMemoryStore:
             raise SpaceExceeded("mvcc: database space exceeded")
         self.txns.append((compare, success, failure))
         (condition,) = compare
-        assert condition.key == KEY
+        assert condition.key == COMPACT_REV_KEY
         if condition.operand == self.version:
             (put,) = success
             assert isinstance(put, PutOp)
@@ -91,7 +91,7 @@ class InMemoryStore:
         return TxnResult(self.header, False, (self._found(),))
 
     async def range(self, key: bytes, *_: object, revision: int = 0, **__: object) -> RangeResult:
-        if key != KEY:
+        if key != COMPACT_REV_KEY:
             raise PermissionDenied("this store has one key, so members cannot be compared")
         self._fail("range")
         self._read_at(revision)

@@ -15,7 +15,13 @@ from collections.abc import Callable, Coroutine, Generator
 from dataclasses import dataclass, field
 from typing import Any
 
-from etcdmaint.compaction.election import KEY, Result, Round, State, run_round
+from etcdmaint.compaction.election import (
+    COMPACT_REV_KEY,
+    ElectionState,
+    Round,
+    RoundResult,
+    run_round,
+)
 from etcdmaint.errors import MemberUnreachable, RPCTimeout
 from etcdmaint.etcd.types import Header, RangeResult, TxnResult
 
@@ -40,7 +46,7 @@ class Contender:
     lost_replies: int = 0
     """So many answers to come are carried out and never arrive."""
     latency: float = 0.0
-    state: State = field(default_factory=State)
+    state: ElectionState = field(default_factory=ElectionState)
     held: list[tuple[float, Round]] = field(default_factory=list)
     alive: bool = True
 
@@ -185,4 +191,4 @@ class _Wire:
         return answer
 
 
-__all__ = ["INTERVAL", "KEY", "Contender", "Result", "World"]
+__all__ = ["COMPACT_REV_KEY", "INTERVAL", "Contender", "RoundResult", "World"]

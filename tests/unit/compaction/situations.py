@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 from etcdmaint.cli.compaction import stepping
 from etcdmaint.compaction.compactor import Compactor
-from etcdmaint.compaction.election import State
+from etcdmaint.compaction.election import ElectionState
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCluster
@@ -61,7 +61,7 @@ class Stage(Protected):
             monkeypatch.setattr(PretendedClient, "status", without_quota)
         monkeypatch.setattr(PretendedCluster, "statuses", lambda c, timeout=5: statuses(c, timeout))
         monkeypatch.setattr(ValueSizeSampler, "read", self._answer("values"))
-        monkeypatch.setattr(stepping._Store, "read_beside", self._answer("values"))
+        monkeypatch.setattr(stepping._Store, "read_neighbor_values", self._answer("values"))
         monkeypatch.setattr(stepping, "SystemClock", lambda: self)
         if situation.nospace:
             self.fill()
@@ -95,7 +95,7 @@ class Stage(Protected):
     async def regular_round(self, compactors):
         (participant,) = compactors.join.call_args.args
         compactor = Compactor(participant, self, Mock())
-        compactor.state = State(0, self.goal)
+        compactor.state = ElectionState(0, self.goal)
         await compactor._run_round()
 
     @property

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import EtcdError, EtcdmaintError, NoLeader, RevisionCompacted
 from etcdmaint.etcd.types import Event, EventKind, KeyValue, Member, WatchBatch
 
@@ -30,7 +30,7 @@ class WatchedStore(InMemoryStore):
     async def watch(
         self, key: bytes, *, start_revision: int = 0
     ) -> AsyncIterator[AsyncIterator[WatchBatch]]:
-        assert key == KEY
+        assert key == COMPACT_REV_KEY
         if self.refuse_watch is not None:
             raise self.refuse_watch
         if 0 < start_revision < self.compacted:
@@ -58,7 +58,7 @@ class WatchedStore(InMemoryStore):
         for value in values:
             if value is None:
                 self.delete()
-                gone = KeyValue(KEY, b"", 0, 0, self.revision)
+                gone = KeyValue(COMPACT_REV_KEY, b"", 0, 0, self.revision)
                 events.append(Event(EventKind.DELETE, gone))
             else:
                 self.put(value)

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round
 from etcdmaint.cli.compaction.stepping import obstacle_to_compact
-from etcdmaint.compaction.election import State
+from etcdmaint.compaction.election import ElectionState
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.backups import (
     BackupState,
@@ -102,7 +102,7 @@ async def purge(stage):
 async def advice(stage):
     await stage.grow()
     why = await obstacle_to_compact(
-        stage.connection, await stage.connect(), State(0, stage.goal), 5.0, live=None
+        stage.connection, await stage.connect(), ElectionState(0, stage.goal), 5.0, live=None
     )
     assert not COMMITS & set(stage.world.awaited)
     return "warns" if why else "silent"

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from etcdmaint.compaction.compactor import Compactor, Participant
-from etcdmaint.compaction.election import State
-from etcdmaint.compaction.progress import longest_gap
+from etcdmaint.compaction.election import ElectionState
+from etcdmaint.compaction.progress import longest_gap_seconds
 from etcdmaint.errors import (
     EtcdError,
     MemberUnreachable,
@@ -48,7 +48,7 @@ async def test_each_interval_has_one_round_and_the_first_compacts_to_the_revisio
     store = WatchedStore(revision=10)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(INTERVAL - 1)
-        assert (world.rounds, compactor.state) == ([], State(0, 10))
+        assert (world.rounds, compactor.state) == ([], ElectionState(0, 10))
         await world.clock.advance(1)
         assert (world.rounds, compactor.progress.revision) == (["won"], 10)
         for _ in range(3):
@@ -182,7 +182,7 @@ async def test_a_compaction_that_could_not_be_sent_is_not_a_second_election() ->
     async with compacting(broken, other) as (world, compactor):
         await world.clock.advance(INTERVAL)
         assert (world.rounds, other.txns) == (["error"], [])
-        assert compactor.state == State(1, broken.revision)
+        assert compactor.state == ElectionState(1, broken.revision)
 
 
 async def test_a_younger_store_begins_anew_and_has_the_time_for_it() -> None:
@@ -193,7 +193,7 @@ async def test_a_younger_store_begins_anew_and_has_the_time_for_it() -> None:
         assert compactor.progress.revision > 1000
         store.revision, store.kv, store.compacted = 500, None, 0
         await world.clock.advance(INTERVAL)
-        assert (compactor.state, compactor.progress.revision) == (State(0, 500), 0)
+        assert (compactor.state, compactor.progress.revision) == (ElectionState(0, 500), 0)
         for _ in range(20):
             await world.clock.advance(INTERVAL / 10)
             assert not compactor.progress.stalled
@@ -418,7 +418,7 @@ async def test_it_has_stalled_after_two_intervals_without_any_compaction() -> No
     async with compacting(store) as (world, compactor):
         await world.clock.advance(2 * INTERVAL)
         store.refuse = lambda _: NoLeader("away")
-        await world.clock.advance(longest_gap(INTERVAL))
+        await world.clock.advance(longest_gap_seconds(INTERVAL))
         assert not compactor.progress.stalled
         await world.clock.advance(1)
         assert compactor.progress.stalled
@@ -465,7 +465,7 @@ async def test_a_denied_participant_that_leaves_is_forgotten_and_a_new_connectio
         stays.cluster = FakeCluster([store])
         world.compactors.join(stays)
         await settle()
-        assert (compactor.progress.error, compactor.state) == (None, State(0, 10))
+        assert (compactor.progress.error, compactor.state) == (None, ElectionState(0, 10))
 
 
 async def test_a_user_that_may_not_read_the_key_is_reported_at_once_and_its_successor_compacts():

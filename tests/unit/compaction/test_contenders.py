@@ -61,7 +61,7 @@ def test_when_the_winner_dies_the_gap_is_longer_than_one_interval_and_shorter_th
     world.pass_time(INTERVAL * 5)
     when, version = world.swaps[-1]
     winner = next(
-        c for c in world.contenders if c.state.version == version and c.held[-1][1].swapped
+        c for c in world.contenders if c.state.version == version and c.held[-1][1].wrote_key
     )
     winner.alive = False
     world.pass_time(INTERVAL * 2)

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.etcd.types import MemberList, RangeResult
 from tests.unit.clock import settle
 from tests.unit.compaction.compactors import INTERVAL, running
@@ -23,7 +23,7 @@ class Replica:
         return getattr(self.store, name)
 
     async def range(self, key, *_, **__):
-        if key == KEY:
+        if key == COMPACT_REV_KEY:
             return await self.store.range(key)
         return RangeResult(replace(self.header, revision=self.revision - self.lost), ())
 

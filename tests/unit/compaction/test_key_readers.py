@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from etcdmaint.compaction.election import KEY, Result, State, run_round
+from etcdmaint.compaction.election import COMPACT_REV_KEY, ElectionState, RoundResult, run_round
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.errors import PermissionDenied, RPCTimeout
 from etcdmaint.etcd.types import KeyValue, RangeResult
@@ -22,7 +22,7 @@ class Store(InMemoryStore):
     keys: list[str] = field(default_factory=list)
 
     async def range(self, key, end=b"", *, limit=0, keys_only=False, timeout=None):
-        if key == KEY:
+        if key == COMPACT_REV_KEY:
             return await super().range(key)
         assert (end, keys_only, 0 < limit <= 12) == (b"\0", True, True)
         self._fail("keys")
@@ -55,8 +55,8 @@ class Store(InMemoryStore):
 async def test_the_key_is_created_unless_the_keys_are_an_applications(keys, created):
     rescued, compacted = Store(revision=100, keys=keys), Store(revision=100, keys=keys)
     assert await HISTORY.publish(rescued, 90) is created
-    held = await run_round(compacted, State(0, 90), once=True)
-    assert (held.result, held.revision, compacted.compacted) == (Result.WON, 90, 90)
+    held = await run_round(compacted, ElectionState(0, 90), once=True)
+    assert (held.result, held.revision, compacted.compacted) == (RoundResult.WON, 90, 90)
     assert (rescued.version, compacted.version) == (created, created)
 
 
@@ -68,8 +68,8 @@ async def test_it_is_created_if_the_keys_cannot_be_read(fault):
 
 async def test_the_regular_election_creates_it_and_then_it_is_kept_current():
     store = Store(revision=100, keys=MILVUS)
-    await run_round(store, State(0, 70))
-    await run_round(store, State(1, 80), once=True)
+    await run_round(store, ElectionState(0, 70))
+    await run_round(store, ElectionState(1, 80), once=True)
     assert await HISTORY.publish(store, 90)
     assert (store.version, store.kv.value) == (3, b"90")
 
@@ -80,6 +80,6 @@ async def test_a_round_without_the_key_notices_what_any_round_does(change):
     store.nospace = change == "NOSPACE"
     if change == "another compactor":
         store.put(b"80")
-    held = await run_round(store, State(0, 90), once=True)
-    expected = (Result.RAW, [(90, True)]) if store.nospace else (Result.LOST, [])
+    held = await run_round(store, ElectionState(0, 90), once=True)
+    expected = (RoundResult.RAW, [(90, True)]) if store.nospace else (RoundResult.LOST, [])
     assert (held.result, store.compactions) == expected

@@ -11,7 +11,7 @@ from typing import Any
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.compaction.compactor import Compactors
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -44,7 +44,7 @@ class Etcd(WatchedStore):
     asked: list[bytes] = field(default_factory=list)
 
     async def range(self, key: bytes, *, revision: int = 0, **_: object) -> RangeResult:
-        if key == KEY:
+        if key == COMPACT_REV_KEY:
             return await super().range(key, revision=revision)
         if not revision:
             self.asked.append(key)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from prometheus_client import REGISTRY, Counter, Gauge, Histogram, generate_latest
 
-from etcdmaint.compaction.election import Result
+from etcdmaint.compaction.election import RoundResult
 from etcdmaint.defrag.run import Instrumentation
 from etcdmaint.observability.metrics import (
     COMPACTION_ROUNDS,
@@ -149,8 +149,8 @@ def test_known_endings_are_told_from_the_start_so_that_the_first_failure_is_an_i
 def test_the_rounds_of_an_object_begin_at_zero_and_go_with_it() -> None:
     name, cluster = "etcdmaint_compaction_rounds_total", "00000000000000ab"
     a, b = ({"namespace": each, "name": "etcd", "kind": "EtcdConnection"} for each in "ab")
-    count_round(cluster, Result.WON, 0, *a.values())
-    count_round(cluster, Result.WON, 1, *b.values())
+    count_round(cluster, RoundResult.WON, 0, *a.values())
+    count_round(cluster, RoundResult.WON, 1, *b.values())
     assert [value(name, cluster=cluster, result="won", **each) for each in (a, b)] == [0, 1]
     forget_rounds(*a.values())
     assert [value(name, cluster=cluster, result="won", **each) for each in (a, b)] == [-1, 1]

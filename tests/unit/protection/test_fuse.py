@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.cli.protection import log_warning as _log_warning
 from etcdmaint.cli.protection.log_warning import log_warning
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.defrag.runner import Runner
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.target import SettingNames
@@ -457,7 +457,7 @@ def test_a_hold_makes_up_for_a_regular_round_and_costs_no_other(scene, pause, ne
             await scene.step(allowed)
 
     timeless(main())
-    key = scene.world.keys[KEY]
+    key = scene.world.keys[COMPACT_REV_KEY]
     assert (scene.compactions, key.version) == ([key.mod_revision - 1] * makes_up, 1)
 
 

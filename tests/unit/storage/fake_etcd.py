@@ -8,7 +8,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from typing import NamedTuple
 
-from etcdmaint.compaction.election import KEY
+from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import MemberUnreachable, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.proto import etcd_pb2 as pb
@@ -165,7 +165,7 @@ class FakeEtcd(AbstractAsyncContextManager):
 
     async def txn(self, compare, success, _failure=(), **_):
         change = success[0]
-        if change.key != KEY and not isinstance(change, RangeOp):
+        if change.key != COMPACT_REV_KEY and not isinstance(change, RangeOp):
             self.before_txn(change)
         holds = all(getattr(self.entries.get(c.key), c.target, 0) == c.operand for c in compare)
         if holds and isinstance(change, RangeOp):

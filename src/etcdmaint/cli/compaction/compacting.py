@@ -21,7 +21,7 @@ from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
-    from etcdmaint.compaction.election import Round, State
+    from etcdmaint.compaction.election import ElectionState, Round
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.types import Member
 
@@ -47,7 +47,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
     the quota or a disk, the result is a refusal. Raises EtcdError.
     """
     from etcdmaint.cli.compaction.stepping import CompactionRefused, StepsBeforeRound
-    from etcdmaint.compaction.election import ask_until_sent
+    from etcdmaint.compaction.election import run_round_on_any_voter
     from etcdmaint.etcd.cluster import voter_clients
     from etcdmaint.health.consistency import require_same_data
 
@@ -72,7 +72,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
             return _refused(what, refusal, steps.compacted)
         voters = list(voter_clients(cluster).values())
         # `once`: no round follows, so the election's key is not created in an etcd without Kubernetes.
-        finished_round = await ask_until_sent(voters, state, timeout=timeout, once=True)
+        finished_round = await run_round_on_any_voter(voters, state, timeout=timeout, once=True)
         result = _after_steps(result_of(finished_round, state), steps.compacted)
         # Under NOSPACE, the round itself has waited until the pages are free.
         if finished_round.revision and not (finished_round.error or finished_round.nospace):
@@ -94,7 +94,7 @@ async def rehearse_round(connection: ConnectionOptions, interval: float) -> Comp
     Raises as `hold_round` does.
     """
     from etcdmaint.cli.compaction.stepping import CompactionRefused, StepsBeforeRound
-    from etcdmaint.compaction.steps.decision import RoomLimit
+    from etcdmaint.compaction.steps.decision import LimitedBy
     from etcdmaint.compaction.steps.stepped import read_voter_history
     from etcdmaint.health.consistency import require_same_data
 
@@ -109,7 +109,7 @@ async def rehearse_round(connection: ConnectionOptions, interval: float) -> Comp
         except CompactionRefused as refusal:
             return _refused("dry run: the command would refuse", refusal)
         compacted = (await read_voter_history(cluster, timeout)).compacted_revision
-    if verdict and verdict.limit is RoomLimit.SNAPSHOT:
+    if verdict and verdict.limited_by is LimitedBy.SNAPSHOT:
         what = "dry run: the command would wait for a backup, and refuse if that goes on"
         return _refused(what, steps.refusal(verdict))
     # Revision 1 is the empty store.
@@ -120,7 +120,7 @@ async def rehearse_round(connection: ConnectionOptions, interval: float) -> Comp
     text = (
         f"Dry run: the command would wait {format_duration(interval)}, and compact to revision "
         f"{state.revision}. That drops the history of {format_count(revisions, 'revision', 'revisions')}."
-        f"{in_steps if verdict and not verdict.is_all else ''} Nothing was changed."
+        f"{in_steps if verdict and not verdict.covers_all else ''} Nothing was changed."
     )
     return CompactResult(ExitCode.DONE, "dry_run", text, state.revision)
 
@@ -153,7 +153,7 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> list[Memb
 
     Return those whose file has reached its quota. Warns of one that does not answer, or streams a snapshot.
     """
-    from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
+    from etcdmaint.compaction.election import PHYSICAL_TIMEOUT_SECONDS, wait_for_compaction
     from etcdmaint.health.backups import BackupState, backup_state
 
     full: list[Member] = []
@@ -162,7 +162,7 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> list[Memb
         try:
             voter = cluster.client(member.id)
             await voter.status(timeout=timeout)
-            await wait_for_compaction([voter], PHYSICAL_TIMEOUT)
+            await wait_for_compaction([voter], PHYSICAL_TIMEOUT_SECONDS)
         except EtcdmaintError as error:
             print_note(f"warning: etcd member {member} may not have freed the pages yet: {error}")
             return
@@ -194,9 +194,9 @@ async def compact_until_now(
         await compact_after(connection, cluster, interval, bytes_per_second)
 
 
-def result_of(held: Round, state: State) -> CompactResult:
+def result_of(held: Round, state: ElectionState) -> CompactResult:
     """Return the exit code and the message for the finished round `held`, which began in `state`."""
-    from etcdmaint.compaction.election import Result as Outcome
+    from etcdmaint.compaction.election import RoundResult as Outcome
 
     code = ExitCode.DONE
     reason = str(held.result)
@@ -205,7 +205,7 @@ def result_of(held: Round, state: State) -> CompactResult:
         code = code_for(held.error)
         reason = held.error.reason
         text = sentence(held.error)
-    elif held.new_world:
+    elif held.store_was_restored:
         # etcd's revision is lower than when the round began.
         code = ExitCode.FAILED
         reason = "restored"

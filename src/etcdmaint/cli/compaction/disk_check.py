@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from etcdmaint.cli.progress import working
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction.steps.decision import CompactionRoom, decide_room
+from etcdmaint.compaction.steps.decision import CompactionSpace, allowed_compaction
 from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.members import member_sizes
@@ -67,10 +67,15 @@ class DiskCheck:
         disks = known_disks(self._target, survey)
 
         def shortage(values: ValueSizes | None) -> str:
-            return decide_room(CompactionRoom(is_full=True, disks=disks, values=values)).reason
+            return allowed_compaction(
+                CompactionSpace(nospace_armed=True, disks=disks, values=values)
+            ).reason
 
         # Without history, as after `etcdctl compact`, nothing is copied.
-        if not shortage(None) or not (await read_voter_history(cluster, self._timeout)).kept:
+        if (
+            not shortage(None)
+            or not (await read_voter_history(cluster, self._timeout)).uncompacted_revisions
+        ):
             return ""
         reason = shortage(await self.live_values(cluster))
         if not reason or self._find_neighbors is None:

@@ -9,7 +9,7 @@ from etcdmaint.errors import ClusterNotReady, InvalidInput
 
 if TYPE_CHECKING:
     from etcdmaint.api.names import Resource
-    from etcdmaint.compaction.election import State
+    from etcdmaint.compaction.election import ElectionState
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.target import Target
     from etcdmaint.kube.client import KubeApi
@@ -21,18 +21,20 @@ def require_unpaused(target: Target) -> None:
         raise ClusterNotReady("Paused", target.pause_message)
 
 
-async def state_before_round(cluster: ClusterClient, timeout: float) -> State:
+async def state_before_round(cluster: ClusterClient, timeout: float) -> ElectionState:
     """Check that the members have the same data, and read the state of the compactors' election.
 
     Raises EtcdError, and MembersDiffer.
     """
-    from etcdmaint.compaction.election import KEY, State
+    from etcdmaint.compaction.election import COMPACT_REV_KEY, ElectionState
     from etcdmaint.etcd.cluster import ask_any_voter
     from etcdmaint.health.consistency import require_same_data
 
     await require_same_data(cluster, timeout=timeout, thorough=False)
-    _, response = await ask_any_voter(cluster, lambda client: client.range(KEY, timeout=timeout))
-    return State(response.kvs[0].version if response.kvs else 0, response.header.revision)
+    _, response = await ask_any_voter(
+        cluster, lambda client: client.range(COMPACT_REV_KEY, timeout=timeout)
+    )
+    return ElectionState(response.kvs[0].version if response.kvs else 0, response.header.revision)
 
 
 async def require_served(api: KubeApi, group: str, plural: str) -> Resource:

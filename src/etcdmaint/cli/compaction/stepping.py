@@ -27,9 +27,9 @@ from etcdmaint.cli.progress import working
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction.election import State
-from etcdmaint.compaction.steps.decision import RoomLimit, RoomVerdict
-from etcdmaint.compaction.steps.step_size import keys_lost
+from etcdmaint.compaction.election import ElectionState
+from etcdmaint.compaction.steps.decision import CompactionAllowance, LimitedBy
+from etcdmaint.compaction.steps.step_size import net_deleted_keys
 from etcdmaint.compaction.steps.stepped import (
     NoStepFits,
     SteppedCompaction,
@@ -176,9 +176,9 @@ class _DiskGuard:
                 return ValueSizes()
             # If another client compacts meanwhile, less history is left to scan.
             with suppress(RevisionCompacted):
-                count = partial(keys_lost, first=compacted, last=revision, timeout=timeout)
+                count = partial(net_deleted_keys, first=compacted, last=revision, timeout=timeout)
                 _, deleted = await ask_any_voter(self._cluster, count)
-                return await store.read_beside(compacted, revision, deleted)
+                return await store.read_neighbor_values(compacted, revision, deleted)
 
 
 async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> None:
@@ -187,7 +187,7 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
         return
     cause = (
         f"member {slow.member} shows an open read, which may be a backup"
-        if slow.shows_read
+        if slow.has_open_read
         else f"the /metrics of member {slow.member} cannot be read, so a backup is not ruled out"
     )
     quicker = (
@@ -205,7 +205,7 @@ async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> N
 async def obstacle_to_compact(
     connection: ConnectionOptions,
     cluster: ClusterClient,
-    state: State,
+    state: ElectionState,
     interval: float,
     live: LiveSample | None,
 ) -> str:
@@ -221,9 +221,9 @@ async def obstacle_to_compact(
     compaction = SteppedCompaction(cluster, state.revision, store, connection.command_timeout)
     verdict = await compaction.preview()
     # `revisions` is how many the first step could compact now.
-    if verdict.revisions or verdict.is_all:
+    if verdict.revisions or verdict.covers_all:
         return ""
-    if verdict.limit is RoomLimit.SNAPSHOT:
+    if verdict.limited_by is LimitedBy.SNAPSHOT:
         way_out = "run it again when the backup has ended"
     elif store.last.limiting_disk_text:
         way_out = store.last.enlarge_advice
@@ -240,7 +240,11 @@ class StepsBeforeRound:
     """
 
     def __init__(
-        self, connection: ConnectionOptions, cluster: ClusterClient, state: State, interval: float
+        self,
+        connection: ConnectionOptions,
+        cluster: ClusterClient,
+        state: ElectionState,
+        interval: float,
     ) -> None:
         self._cluster = cluster
         self._state = state
@@ -266,7 +270,7 @@ class StepsBeforeRound:
                     f"For that, run `{rescue}`"
                 )
 
-    async def rehearse(self, *, always_scan: bool = False) -> RoomVerdict | None:
+    async def rehearse(self, *, always_scan: bool = False) -> CompactionAllowance | None:
         """Return how far the first step would go now, or None if that cannot be measured. It only reads.
 
         etcd is scanned before a refusal. With `always_scan`, it is scanned wherever the steps would do so.
@@ -289,9 +293,9 @@ class StepsBeforeRound:
             raise self.refusal(verdict)
         return verdict
 
-    def refusal(self, verdict: RoomVerdict) -> CompactionRefused:
+    def refusal(self, verdict: CompactionAllowance) -> CompactionRefused:
         """Return the refusal of a compaction that the quota or a disk has no room for."""
-        if verdict.limit is RoomLimit.SNAPSHOT:
+        if verdict.limited_by is LimitedBy.SNAPSHOT:
             return CompactionRefused(
                 BACKUP_RUNS,
                 f"a compaction may fill {self._limit}, because {verdict.reason}. "
@@ -360,7 +364,7 @@ class StepsBeforeRound:
         # NOSPACE may have been armed meanwhile, and the quota then limits nothing.
         await self._disks.require_room()
 
-    async def _take_steps(self) -> RoomVerdict | None:
+    async def _take_steps(self) -> CompactionAllowance | None:
         """Take all steps but the last, with retries. Return the verdict if the rest may not fit."""
         compaction = self._compaction
         failures = 0
@@ -380,8 +384,8 @@ class StepsBeforeRound:
             await asyncio.sleep(1.0)
 
 
-def _has_no_room(verdict: RoomVerdict) -> bool:
-    return verdict.limit is RoomLimit.QUOTA and not verdict.revisions
+def _has_no_room(verdict: CompactionAllowance) -> bool:
+    return verdict.limited_by is LimitedBy.QUOTA and not verdict.revisions
 
 
 class _Store:
@@ -389,7 +393,7 @@ class _Store:
 
     `revision` is the one to compact to. Its scans read at most `bytes_per_second`. `tell` prints its notes.
 
-    `SteppedCompaction` calls `usage` to measure, `read_beside` to learn which values a step would copy, and
+    `SteppedCompaction` calls `usage` to measure, `read_neighbor_values` to learn which values a step would copy, and
     `wait_for_snapshot` while a snapshot of etcd is read, such as for a backup.
     """
 
@@ -445,7 +449,9 @@ class _Store:
             )
         await asyncio.sleep(_POLL_SECONDS)
 
-    async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
+    async def read_neighbor_values(
+        self, compacted: int, revision: int, deleted_keys: float
+    ) -> ValueSizes:
         """Scan etcd at both revisions, and return the values that a compaction between them can copy."""
         adjacent = AdjacentValues(compacted, revision)
         scope = Scope(self._keyspace, bytes_per_second=self._bytes_per_second)
@@ -501,12 +507,16 @@ class _HurriedStore(_Store):
         await super().wait_for_snapshot()
         self.watch_writes()
 
-    async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
+    async def read_neighbor_values(
+        self, compacted: int, revision: int, deleted_keys: float
+    ) -> ValueSizes:
         """Scan as `_Store` does, and keep checking the writes meanwhile.
 
         If the scan fails, or would wait for the cluster's lock, return all values. Steps are then smaller.
         """
-        reading = asyncio.ensure_future(super().read_beside(compacted, revision, deleted_keys))
+        reading = asyncio.ensure_future(
+            super().read_neighbor_values(compacted, revision, deleted_keys)
+        )
         try:
             while not (await asyncio.wait([reading], timeout=_POLL_SECONDS))[0]:
                 await self.usage()

@@ -65,7 +65,9 @@ async def measure_for_forecast(
     sampler = ValueSizeSampler(SystemClock())
     target = connection.target
     usage = await sampler.usage(etcd.cluster, target.quota_bytes, scope.keyspace, target)
-    usage = replace(usage, uncompacted_revisions=(await read_voter_history(etcd.cluster)).kept)
+    usage = replace(
+        usage, uncompacted_revisions=(await read_voter_history(etcd.cluster)).uncompacted_revisions
+    )
     # A compaction between batches also copies values that are not rewritten, so the forecast needs their sizes.
     if not work.fits_at_once(usage):
         await work.read_other_keys(partial(_feed, etcd))

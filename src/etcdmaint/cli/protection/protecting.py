@@ -14,7 +14,7 @@ from etcdmaint.cli import signals
 from etcdmaint.cli.defrag.run import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction.compactor import Compactors, Count
+from etcdmaint.compaction.compactor import Compactors, RoundCounter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.diagnosis.measuring.latest_writer import latest_writer
 from etcdmaint.etcd.target import Target
@@ -64,7 +64,7 @@ async def serve(
         return bool(await signals.finish(run(), stop.set, lambda: None))
 
 
-def _counter(listen_address: str | None) -> Count:
+def _counter(listen_address: str | None) -> RoundCounter:
     """Return the function that counts compaction rounds. Without /metrics, it does nothing."""
     if listen_address is None:
         return lambda *_: None

@@ -4,11 +4,11 @@ A compaction *copies* each page from which it deletes a revision, so the file ca
 The *room* is the space for those copies: in the quota, or on the disks once etcd is full.
 
 The rounds of `protect`, `compact` and its advice, purges, migrations, early compaction and the rescue all use
-`decide_room`. Each chooses how much room to offer, and whether to wait, warn or refuse. A caller can first
+`allowed_compaction`. Each chooses how much room to offer, and whether to wait, warn or refuse. A caller can first
 leave out what is costly to measure: if all fits without it, the measurement is not needed. All sizes are in
 bytes.
 
-The `Backlog` is the history to compact: the `wanted` oldest of the `kept` revisions. `ValueSizes.size_counts` are
+The `HistoryToCompact` is the history to compact: the `revisions_to_compact` oldest of the `total_revisions` revisions. `ValueSizes.size_counts` are
 pairs of a value's size and the number of such values. A *step* compacts only the oldest revisions.
 
 An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near. A
@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from etcdmaint.compaction.steps.step_size import ANY_BULK, Backlog
+from etcdmaint.compaction.steps.step_size import UNLIMITED_KEYS, HistoryToCompact
 from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction
 from etcdmaint.health.room.members import MemberDisk
@@ -32,11 +32,11 @@ from etcdmaint.quantities import format_size
 # etcd's default --max-request-bytes.
 _LARGEST_VALUE: Final = 3 << 19
 
-ANY_HISTORY: Final = Backlog(1, 1, bulk=ANY_BULK)
+WORST_CASE_HISTORY: Final = HistoryToCompact(1, 1, mass_deleted_keys=UNLIMITED_KEYS)
 """Stands in for history that was not counted. It may delete any number of keys, and has no smaller step."""
 
 
-class RoomLimit(Enum):
+class LimitedBy(Enum):
     """What keeps a compaction from taking all of the history."""
 
     QUOTA = auto()
@@ -45,80 +45,91 @@ class RoomLimit(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CompactionRoom:
+class CompactionSpace:
     """The space for a compaction's copies, and what the caller knows of the values that may be copied."""
 
-    free: float = math.inf
+    free_bytes: float = math.inf
     """By how much the file may grow. Without a known quota, nothing limits that."""
     in_use: int | None = None
     """The bytes in use. No compaction copies more."""
     values: ValueSizes | None = None
     """The live values. Until they are measured, all that is in use may be copied."""
-    beside: ValueSizes | None = None
+    neighbor_values: ValueSizes | None = None
     """Those of the live values that lie next to the old revisions in the file, if a scan has found them."""
-    step_share: float = 1.0
-    """The share of `free` that a step may take if others follow. The file stays as large as it makes it."""
-    snapshot_is_read: bool = False
-    is_full: bool = False
+    max_share_per_step: float = 1.0
+    """The share of `free_bytes` that a step may take if others follow. The file stays as large as it makes it."""
+    snapshot_in_progress: bool = False
+    nospace_armed: bool = False
     """Whether NOSPACE is armed. The quota then has no room left to lose, and only the `disks` count."""
     disks: Sequence[MemberDisk] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class RoomVerdict:
-    """So many `revisions` can be compacted now. If that is not all, `limit` and `reason` say why."""
+class CompactionAllowance:
+    """So many `revisions` can be compacted now. If that is not all, `limited_by` and `reason` say why."""
 
     revisions: int
-    limit: RoomLimit | None = None
+    limited_by: LimitedBy | None = None
     reason: str = ""
 
     @property
-    def is_all(self) -> bool:
+    def covers_all(self) -> bool:
         """Whether all that is wanted fits at once."""
-        return self.limit is None
+        return self.limited_by is None
 
 
-def decide_room(room: CompactionRoom, backlog: Backlog = ANY_HISTORY) -> RoomVerdict:
+def allowed_compaction(
+    room: CompactionSpace, to_compact: HistoryToCompact = WORST_CASE_HISTORY
+) -> CompactionAllowance:
     """Return how many of the wanted revisions one compaction has room for."""
-    if room.is_full:
+    if room.nospace_armed:
         for each in room.disks:
             if shortage := _shortage(each, room.values):
-                return RoomVerdict(0, RoomLimit.DISK, shortage)
-        return RoomVerdict(backlog.wanted)
+                return CompactionAllowance(0, LimitedBy.DISK, shortage)
+        return CompactionAllowance(to_compact.revisions_to_compact)
     # Even a copy of everything in use fits, or there is no quota.
-    if room.free >= (math.inf if room.in_use is None else room.in_use):
-        return RoomVerdict(backlog.wanted)
-    step = _fitting(room, backlog)
-    return RoomVerdict(step) if step == backlog.wanted else partial_verdict(step, room)
+    if room.free_bytes >= (math.inf if room.in_use is None else room.in_use):
+        return CompactionAllowance(to_compact.revisions_to_compact)
+    step = _fitting(room, to_compact)
+    return (
+        CompactionAllowance(step)
+        if step == to_compact.revisions_to_compact
+        else partial_allowance(step, room)
+    )
 
 
-def partial_verdict(step: int, room: CompactionRoom) -> RoomVerdict:
+def partial_allowance(step: int, room: CompactionSpace) -> CompactionAllowance:
     """Return the verdict if the quota has room for no more than a `step` of the wanted revisions."""
-    if room.snapshot_is_read:
+    if room.snapshot_in_progress:
         # No step would free a page for the next one.
-        return RoomVerdict(0, RoomLimit.SNAPSHOT, "no page is freed while a snapshot is read")
-    if step:
-        return RoomVerdict(
-            step, RoomLimit.QUOTA, "the pages that one compaction copies may not fit"
+        return CompactionAllowance(
+            0, LimitedBy.SNAPSHOT, "no page is freed while a snapshot is read"
         )
-    return RoomVerdict(0, RoomLimit.QUOTA, "no step has room for the pages that it copies")
+    if step:
+        return CompactionAllowance(
+            step, LimitedBy.QUOTA, "the pages that one compaction copies may not fit"
+        )
+    return CompactionAllowance(0, LimitedBy.QUOTA, "no step has room for the pages that it copies")
 
 
-def _fitting(room: CompactionRoom, backlog: Backlog) -> int:
+def _fitting(room: CompactionSpace, to_compact: HistoryToCompact) -> int:
     """Return the wanted revisions if all fit, else the revisions of one step. 0 if the values are unknown."""
     if (values := room.values) is None:
         return 0
-    if backlog.fitting(room.beside or values, room.free) == backlog.wanted:
-        return backlog.wanted
+    if (
+        to_compact.revisions_that_fit(room.neighbor_values or values, room.free_bytes)
+        == to_compact.revisions_to_compact
+    ):
+        return to_compact.revisions_to_compact
     # A step also copies old revisions that only a later step deletes, and `values` has only live ones. So add
     # the old bytes as values of the largest plausible size: that of a mean revision, or of the largest class.
     old_bytes = max(0, (room.in_use or 0) - values.total_bytes)
-    mean_revision_bytes = min(old_bytes // backlog.kept, _LARGEST_VALUE)
+    mean_revision_bytes = min(old_bytes // to_compact.total_revisions, _LARGEST_VALUE)
     size = max([1, mean_revision_bytes, *(size for size, _ in values.size_counts)])
     values = ValueSizes.from_size_counts([*values.size_counts, (size, old_bytes / size)])
-    step = backlog.fitting(values, room.step_share * room.free)
+    step = to_compact.revisions_that_fit(values, room.max_share_per_step * room.free_bytes)
     # If the step's share fits no revision, one revision may take all the room.
-    return step or min(1, backlog.fitting(values, room.free))
+    return step or min(1, to_compact.revisions_that_fit(values, room.free_bytes))
 
 
 def _shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:

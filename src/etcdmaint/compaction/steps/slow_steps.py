@@ -10,11 +10,11 @@ import math
 from dataclasses import dataclass
 from typing import Final
 
-from etcdmaint.compaction.steps.decision import CompactionRoom, decide_room
+from etcdmaint.compaction.steps.decision import CompactionSpace, allowed_compaction
 from etcdmaint.compaction.steps.step_size import (
     BUSY_SECONDS_PER_REVISION,
     PLANNING_SECONDS,
-    Backlog,
+    HistoryToCompact,
 )
 from etcdmaint.etcd.types import Member
 
@@ -26,22 +26,22 @@ _SLOW_SECONDS: Final = 300.0
 class SlowSteps:
     """A compaction may take so many `steps`, because a backup of `member` is not ruled out.
 
-    With `shows_read`, that member shows an open read. Otherwise it has no /metrics. With `fits_at_once`, one
+    With `has_open_read`, that member shows an open read. Otherwise it has no /metrics. With `fits_at_once`, one
     step would suffice without a backup.
     """
 
     steps: int
     member: Member | None = None
-    shows_read: bool = False
+    has_open_read: bool = False
     fits_at_once: bool = False
 
 
-def slow_steps(room: CompactionRoom, backlog: Backlog) -> SlowSteps | None:
+def slow_steps(room: CompactionSpace, to_compact: HistoryToCompact) -> SlowSteps | None:
     """Return what the steps take, if all are as small as the first. None if they are quick, or none fits."""
-    size = decide_room(room, backlog).revisions
-    if room.values is None or size in (0, backlog.wanted):
+    size = allowed_compaction(room, to_compact).revisions
+    if room.values is None or size in (0, to_compact.revisions_to_compact):
         return None
-    steps = math.ceil(backlog.wanted / size)
+    steps = math.ceil(to_compact.revisions_to_compact / size)
     # Every step walks the live values, however few revisions it takes.
     seconds = steps * (PLANNING_SECONDS + room.values.count * BUSY_SECONDS_PER_REVISION)
     return SlowSteps(steps) if seconds > _SLOW_SECONDS else None

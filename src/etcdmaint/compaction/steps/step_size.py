@@ -19,7 +19,7 @@ from typing import Final
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, deletable_revisions, purge_reserve
 
-ANY_BULK: Final = 1 << 32
+UNLIMITED_KEYS: Final = 1 << 32
 """More keys than a store holds."""
 IDLE_SECONDS_PER_REVISION: Final = 12e-6
 """The seconds that a compaction takes for each revision in the file. etcd pauses for 10 ms after 1,000."""
@@ -32,35 +32,37 @@ STEP_SHARE: Final = 0.5
 
 
 @dataclass(frozen=True, slots=True)
-class Backlog:
-    """The history to compact: the `wanted` oldest of the `kept` revisions.
+class HistoryToCompact:
+    """The history to compact: the `revisions_to_compact` oldest of the `total_revisions` revisions.
 
-    A revision changes `per_revision` keys, and any one of them may have deleted `bulk` more. `snapshot` means
+    A revision changes `keys_per_revision` keys, and any one of them may have deleted `mass_deleted_keys` more. `assume_snapshot` means
     that a backup may be running.
     """
 
-    wanted: int
-    kept: int
-    per_revision: float = 1.0
-    bulk: int = 0
-    snapshot: bool = False
+    revisions_to_compact: int
+    total_revisions: int
+    keys_per_revision: float = 1.0
+    mass_deleted_keys: int = 0
+    assume_snapshot: bool = False
 
     @property
     def keys(self) -> int:
         """The number of old values that the wanted revisions leave to delete."""
-        return math.ceil(self.wanted * self.per_revision) + self.bulk
-
-    def fitting(self, values: ValueSizes, free: float) -> int:
-        """Return how many wanted revisions can be compacted, if copies of `values` may take `free` bytes."""
-        fitting_keys = deletable_revisions(values, free, self.keys, snapshot=self.snapshot)
         return (
-            self.wanted
+            math.ceil(self.revisions_to_compact * self.keys_per_revision) + self.mass_deleted_keys
+        )
+
+    def revisions_that_fit(self, values: ValueSizes, free: float) -> int:
+        """Return how many wanted revisions can be compacted, if copies of `values` may take `free` bytes."""
+        fitting_keys = deletable_revisions(values, free, self.keys, snapshot=self.assume_snapshot)
+        return (
+            self.revisions_to_compact
             if fitting_keys == self.keys
-            else int(max(0, fitting_keys - self.bulk) / self.per_revision)
+            else int(max(0, fitting_keys - self.mass_deleted_keys) / self.keys_per_revision)
         )
 
 
-def first_reserve(usage: QuotaUsage) -> int:
+def initial_reserve_bytes(usage: QuotaUsage) -> int:
     """Return the bytes of the quota that a compaction in steps leaves free for other clients.
 
     That is at most half of what is left. Like a purge, a compaction leads to a smaller file, so it may use a
@@ -70,13 +72,13 @@ def first_reserve(usage: QuotaUsage) -> int:
     return min(purge_reserve(usage), max(0, usage.bytes_below_quota) // 2)
 
 
-def keys_per_revision(live: int, puts: int, head: int) -> float:
+def keys_per_revision(live: int, puts: int, current_revision: int) -> float:
     """Return how many keys a revision usually changes, from the live keys and a member's count of puts."""
-    # `head` is the number of revisions so far. For example, 3,000 puts in 1,000 revisions are 3 keys in each.
-    return max(1.0, live / head, puts / head)
+    # `current_revision` is the number of revisions so far. For example, 3,000 puts in 1,000 revisions are 3 keys in each.
+    return max(1.0, live / current_revision, puts / current_revision)
 
 
-async def keys_lost(member: MemberClient, first: int, last: int, timeout: float) -> int:
+async def net_deleted_keys(member: MemberClient, first: int, last: int, timeout: float) -> int:
     """Return by how much the number of keys fell between two revisions. Raises EtcdError.
 
     One revision can delete a range, or all keys of a lease. /metrics does not show what is left to compact.
@@ -90,7 +92,7 @@ async def keys_lost(member: MemberClient, first: int, last: int, timeout: float)
     return max(0, before.count - after.count)
 
 
-async def halved_for_bulk(
+async def halve_for_mass_deletion(
     member: MemberClient,
     compacted: int,
     step: int,
@@ -99,12 +101,12 @@ async def halved_for_bulk(
 ) -> int:
     """Halve a step until it also has room for the keys that its revisions have deleted in bulk.
 
-    `fits` is called with a step and its `Backlog.bulk`. A count delays writes, so keys are counted only if
+    `fits` is called with a step and its `HistoryToCompact.mass_deleted_keys`. A count delays writes, so keys are counted only if
     their number matters. Raises EtcdError.
     """
-    while step and not fits(step, ANY_BULK):
+    while step and not fits(step, UNLIMITED_KEYS):
         # One deleted key for each revision is allowed for anyway.
-        bulk = await keys_lost(member, compacted, compacted + step, timeout) - step
+        bulk = await net_deleted_keys(member, compacted, compacted + step, timeout) - step
         if bulk <= 0 or fits(step, bulk):
             break
         step //= 2

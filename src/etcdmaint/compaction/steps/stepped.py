@@ -13,7 +13,7 @@ The *reserve* is the part of that which is left to other clients.
 
 A *backup* is the read of a snapshot, during which no page is freed. A member's /metrics may
 show only an *open read*, which can be a backup or range requests: that counts as `BackupState.UNKNOWN`. A
-verdict has the `revisions` that fit now, and the `limit` that keeps it from taking all.
+verdict has the `revisions` that fit now, and the `limited_by` that keeps it from taking all.
 """
 
 from __future__ import annotations
@@ -27,27 +27,27 @@ from typing import Final, Protocol
 
 from etcdmaint.compaction.election import (
     ALWAYS_COMPACTED,
-    PHYSICAL_TIMEOUT,
-    State,
-    ask_until_sent,
+    PHYSICAL_TIMEOUT_SECONDS,
+    ElectionState,
+    run_round_on_any_voter,
     wait_for_compaction,
 )
 from etcdmaint.compaction.manual import History, read_history
 from etcdmaint.compaction.steps.decision import (
-    CompactionRoom,
-    RoomLimit,
-    RoomVerdict,
-    decide_room,
-    partial_verdict,
+    CompactionAllowance,
+    CompactionSpace,
+    LimitedBy,
+    allowed_compaction,
+    partial_allowance,
 )
 from etcdmaint.compaction.steps.slow_steps import SlowSteps, slow_steps
 from etcdmaint.compaction.steps.step_size import (
     STEP_SHARE,
-    Backlog,
-    first_reserve,
-    halved_for_bulk,
-    keys_lost,
+    HistoryToCompact,
+    halve_for_mass_deletion,
+    initial_reserve_bytes,
     keys_per_revision,
+    net_deleted_keys,
 )
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
@@ -76,15 +76,21 @@ _BACKUP_WAIT_SECONDS: Final = 300.0
 
 def needs_no_steps(usage: QuotaUsage) -> bool:
     """Return whether the quota has room for a copy of all that is in use, so that any compaction fits."""
-    return decide_room(
-        CompactionRoom(free=usage.bytes_below_quota - purge_reserve(usage), in_use=usage.in_use)
-    ).is_all
+    return allowed_compaction(
+        CompactionSpace(
+            free_bytes=usage.bytes_below_quota - purge_reserve(usage), in_use=usage.in_use
+        )
+    ).covers_all
 
 
-def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> CompactionRoom:
+def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> CompactionSpace:
     """Describe the room for a step. `beside` has the values next to the old revisions, if they were scanned."""
-    return CompactionRoom(
-        free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=STEP_SHARE
+    return CompactionSpace(
+        free_bytes=free,
+        in_use=usage.in_use,
+        values=usage.values,
+        neighbor_values=beside,
+        max_share_per_step=STEP_SHARE,
     )
 
 
@@ -104,7 +110,9 @@ class Store(Protocol):
     async def usage(self) -> QuotaUsage:
         """Measure the members that answer."""
 
-    async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
+    async def read_neighbor_values(
+        self, compacted: int, revision: int, deleted_keys: float
+    ) -> ValueSizes:
         """Scan the store, and return the values that a compaction between these revisions can copy."""
 
     async def wait_for_snapshot(self) -> None:
@@ -124,8 +132,8 @@ class SteppedCompaction:
     last one.
 
     `_plan` keeps state between steps: the last measurement (`_usage`), the reserve, which is chosen once, and
-    the last scan's sizes of the values next to old revisions (`_neighbors`). `decide_room` says how many
-    revisions of a `Backlog`, the history that is left, fit into a `CompactionRoom`.
+    the last scan's sizes of the values next to old revisions (`_neighbors`). `allowed_compaction` says how many
+    revisions of a `HistoryToCompact`, the history that is left, fit into a `CompactionSpace`.
 
     Under NOSPACE, the rest is compacted at once. `require_disk` is called first, and may raise.
     """
@@ -174,7 +182,7 @@ class SteppedCompaction:
         """
         while True:
             voters = await self._answering_voters()
-            await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT)
+            await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT_SECONDS)
             history = await read_voter_history(self._cluster, self._timeout)
             if self._is_done(history):
                 return
@@ -182,27 +190,33 @@ class SteppedCompaction:
             with contextlib.suppress(RevisionCompacted):
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
-                if verdict.limit is RoomLimit.SNAPSHOT:
+                if verdict.limited_by is LimitedBy.SNAPSHOT:
                     await self._wait_for_snapshot(voters, self._usage.bytes_below_quota)
                 elif verdict.revisions:
                     await self._take_step(voters, history, verdict.revisions)
                 else:
                     raise NoStepFits(self._usage)
 
-    async def preview(self, *, is_sure: bool = False, may_scan: bool = False) -> RoomVerdict:
+    async def preview(
+        self, *, assume_possible_backup: bool = False, may_scan: bool = False
+    ) -> CompactionAllowance:
         """Return how far the first step would go, by a sample. It only reads. Raises EtcdError.
 
-        With `is_sure`, a step counts only if it fits beside any backup that is not ruled out. With `may_scan`,
+        With `assume_possible_backup`, a step counts only if it fits beside any backup that is not ruled out. With `may_scan`,
         the store is scanned for a better bound wherever a real step would do so.
         """
         history = await read_voter_history(self._cluster, self._timeout)
         if history.revision < self._revision or self._is_done(history):
-            return RoomVerdict(0)
+            return CompactionAllowance(0)
         voters = await self._answering_voters()
         verdict = None
         while verdict is None:
             verdict = await self._plan(
-                history, voters, is_preview=True, is_sure=is_sure, may_scan=may_scan
+                history,
+                voters,
+                is_preview=True,
+                assume_possible_backup=assume_possible_backup,
+                may_scan=may_scan,
             )
         return verdict
 
@@ -213,7 +227,7 @@ class SteppedCompaction:
         if history.revision < self._revision or self._is_done(history) or needs_no_steps(usage):
             return None
         voters = await self._answering_voters()
-        room = _room(usage, usage.bytes_below_quota - first_reserve(usage), None)
+        room = _room(usage, usage.bytes_below_quota - initial_reserve_bytes(usage), None)
         backlog = await self._backlog(history, usage, voters, BackupState.UNKNOWN)
         if (slow := slow_steps(room, backlog)) is None:
             return None
@@ -223,13 +237,13 @@ class SteppedCompaction:
         unverified = [each for each in backups if backups[each] is BackupState.UNKNOWN] or voters
         member = next(each for each in self._cluster.members if each.id in unverified)
         without_backup = await self._decide_step(
-            voters[member.id], room, replace(backlog, snapshot=False)
+            voters[member.id], room, replace(backlog, assume_snapshot=False)
         )
         return replace(
-            slow, member=member, shows_read=bool(backups), fits_at_once=without_backup.is_all
+            slow, member=member, has_open_read=bool(backups), fits_at_once=without_backup.covers_all
         )
 
-    async def take_all_but_last_step(self, key_version: int) -> RoomVerdict | None:
+    async def take_all_but_last_step(self, key_version: int) -> CompactionAllowance | None:
         """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
 
         Return the verdict if the rest may not fit, else None. It is None too once that round will compact
@@ -237,12 +251,12 @@ class SteppedCompaction:
         """
         # The loop first waits for earlier compactions. That wait can block writes behind a long read, so the
         # loop is skipped if no step is needed.
-        if not self.steps and (await self.preview(is_sure=True)).is_all:
+        if not self.steps and (await self.preview(assume_possible_backup=True)).covers_all:
             return None
         waits_for_backup = True
         while True:
             voters = await self._answering_voters()
-            await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT)
+            await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT_SECONDS)
             history = await read_voter_history(self._cluster, self._timeout)
             is_restored = history.revision < self._revision
             if is_restored or self._is_done(history) or history.key_version != key_version:
@@ -250,10 +264,10 @@ class SteppedCompaction:
             with contextlib.suppress(RevisionCompacted):
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
-                if verdict.limit is RoomLimit.SNAPSHOT and waits_for_backup:
+                if verdict.limited_by is LimitedBy.SNAPSHOT and waits_for_backup:
                     waits_for_backup = await self._backup_ends_soon(voters)
-                elif verdict.is_all or not verdict.revisions:
-                    return None if verdict.is_all else verdict
+                elif verdict.covers_all or not verdict.revisions:
+                    return None if verdict.covers_all else verdict
                 else:
                     await self._take_step(voters, history, verdict.revisions)
 
@@ -284,9 +298,9 @@ class SteppedCompaction:
         voters: dict[int, MemberClient],
         *,
         is_preview: bool = False,
-        is_sure: bool = False,
+        assume_possible_backup: bool = False,
         may_scan: bool = True,
-    ) -> RoomVerdict | None:
+    ) -> CompactionAllowance | None:
         """Return how far to compact now, or None if the store was scanned, and has to be measured again.
 
         A preview makes no member commit. If the quota limits the step, this tries in order:
@@ -297,30 +311,35 @@ class SteppedCompaction:
         if await self.is_full():
             if self._require_disk:
                 await self._require_disk()
-            return decide_room(CompactionRoom(is_full=True), Backlog(wanted, history.kept))
+            return allowed_compaction(
+                CompactionSpace(nospace_armed=True),
+                HistoryToCompact(wanted, history.uncompacted_revisions),
+            )
         usage = self._usage = await self._store.usage()
         if needs_no_steps(usage):
-            return RoomVerdict(wanted)
-        self._reserve = self._reserve or first_reserve(usage)
+            return CompactionAllowance(wanted)
+        self._reserve = self._reserve or initial_reserve_bytes(usage)
         free = usage.bytes_below_quota - self._reserve
         backups = await self._backups(voters, None if is_preview else self._commit)
         backup = combined_backup_state(backups.values())
         backlog = await self._backlog(history, usage, voters, backup)
         member = next(iter(voters.values()))
         room = replace(
-            _room(usage, free, self._neighbors), snapshot_is_read=backup is BackupState.YES
+            _room(usage, free, self._neighbors), snapshot_in_progress=backup is BackupState.YES
         )
         verdict = await self._decide_step(member, room, backlog)
-        if verdict.limit is not RoomLimit.QUOTA:
+        if verdict.limited_by is not LimitedBy.QUOTA:
             return verdict
         shows_read = BackupState.UNKNOWN in backups.values() and not is_preview
         if shows_read and self._waits_for_read(usage, verdict):
-            return partial_verdict(0, replace(room, snapshot_is_read=True))
+            return partial_allowance(0, replace(room, snapshot_in_progress=True))
         # Without a scan, the largest values are assumed to be copied. A scan pays off if many steps are left.
         is_small = verdict.revisions * _FEW_STEPS < wanted
         if may_scan and self.steps >= self._next_scan_step and is_small and free > 0:
-            deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
-            self._neighbors = await self._store.read_beside(self.compacted, self._revision, deleted)
+            deleted = await net_deleted_keys(member, self.compacted, self._revision, self._timeout)
+            self._neighbors = await self._store.read_neighbor_values(
+                self.compacted, self._revision, deleted
+            )
             # Large values stop counting once the steps have passed them, which only a new scan shows.
             # Other clients use up the room meanwhile, so the steps get at least as much time first.
             cost = max(_FEW_STEPS, usage.values.total_bytes // _BYTES_SCANNED_IN_A_STEP)
@@ -328,20 +347,20 @@ class SteppedCompaction:
             # steps.
             self._next_scan_step = 2 * self.steps + cost
             return None
-        if not verdict.revisions and backup is BackupState.UNKNOWN and not is_sure:
+        if not verdict.revisions and backup is BackupState.UNKNOWN and not assume_possible_backup:
             # A backup that is not ruled out makes the steps smaller, but is no reason to refuse.
-            backlog = replace(backlog, snapshot=False)
+            backlog = replace(backlog, assume_snapshot=False)
             verdict = await self._decide_step(member, room, backlog)
         if not verdict.revisions:
             # A purge may have left only the smallest reserve. Go down to that only for a step that takes all:
             # further steps would take the rest of the room from other clients.
             last_room = replace(
-                room, free=usage.bytes_below_quota - purge_reserve(usage, last_resort=True)
+                room, free_bytes=usage.bytes_below_quota - purge_reserve(usage, last_resort=True)
             )
-            if (whole := await self._decide_step(member, last_room, backlog)).is_all:
+            if (whole := await self._decide_step(member, last_room, backlog)).covers_all:
                 return whole
             if may_scan and await self._bulk_deletion_fits(member, free, backlog):
-                return RoomVerdict(wanted) if wanted == 1 else partial_verdict(1, room)
+                return CompactionAllowance(wanted) if wanted == 1 else partial_allowance(1, room)
         return verdict
 
     async def _backups(
@@ -361,7 +380,7 @@ class SteppedCompaction:
         }
         return answers
 
-    def _waits_for_read(self, usage: QuotaUsage, verdict: RoomVerdict) -> bool:
+    def _waits_for_read(self, usage: QuotaUsage, verdict: CompactionAllowance) -> bool:
         """Return whether to wait for an open read as for a backup, because steps free nothing or do not fit.
 
         The read may also be range requests that overlap without end. So the first True starts a time limit.
@@ -388,22 +407,22 @@ class SteppedCompaction:
 
     async def _backlog(
         self, history: History, usage: QuotaUsage, voters: Collection[int], backup: BackupState
-    ) -> Backlog:
+    ) -> HistoryToCompact:
         """Describe the history that is left to compact."""
         pages = await asyncio.gather(*(self._cluster.metrics(each) for each in voters))
         puts = max((page.puts or 0 for page in pages if page), default=0)
-        return Backlog(
+        return HistoryToCompact(
             self._revision - self.compacted,
-            history.kept,
-            per_revision=keys_per_revision(usage.values.count, puts, history.revision),
-            snapshot=backup is not BackupState.NO,
+            history.uncompacted_revisions,
+            keys_per_revision=keys_per_revision(usage.values.count, puts, history.revision),
+            assume_snapshot=backup is not BackupState.NO,
         )
 
     async def _commit(self, member_id: int) -> None:
         """Have a member commit. It does so before it refuses this request, and changes no key."""
         member = self._cluster.client(member_id)
         with contextlib.suppress(RevisionCompacted):
-            await member.compact(ALWAYS_COMPACTED, physical=True, timeout=PHYSICAL_TIMEOUT)
+            await member.compact(ALWAYS_COMPACTED, physical=True, timeout=PHYSICAL_TIMEOUT_SECONDS)
 
     async def _backup_ends_soon(self, voters: Collection[int]) -> bool:
         """Wait for a backup for a limited time. Return False if the time has run out."""
@@ -431,34 +450,43 @@ class SteppedCompaction:
             if not is_read or (await self._store.usage()).bytes_below_quota > spare:
                 return
 
-    async def _bulk_deletion_fits(self, member: MemberClient, free: int, backlog: Backlog) -> bool:
+    async def _bulk_deletion_fits(
+        self, member: MemberClient, free: int, to_compact: HistoryToCompact
+    ) -> bool:
         """Return whether the next revision has deleted many keys, and copies of just their neighbors fit."""
         first = self.compacted
         last = self.compacted + 1
-        if (lost := await keys_lost(member, first, last, self._timeout)) <= 1:
+        if (lost := await net_deleted_keys(member, first, last, self._timeout)) <= 1:
             return False
-        beside = await self._store.read_beside(first, last, lost)
-        return decide_room(
-            CompactionRoom(free=free, values=beside), replace(backlog, wanted=1, bulk=lost)
-        ).is_all
+        beside = await self._store.read_neighbor_values(first, last, lost)
+        return allowed_compaction(
+            CompactionSpace(free_bytes=free, values=beside),
+            replace(to_compact, revisions_to_compact=1, mass_deleted_keys=lost),
+        ).covers_all
 
     async def _decide_step(
-        self, member: MemberClient, room: CompactionRoom, backlog: Backlog
-    ) -> RoomVerdict:
+        self, member: MemberClient, room: CompactionSpace, to_compact: HistoryToCompact
+    ) -> CompactionAllowance:
         """Return the step that fits, made smaller if its revisions have deleted many keys at once."""
 
         def fits(step: int, bulk: int) -> bool:
-            return decide_room(room, replace(backlog, wanted=step, bulk=bulk)).is_all
+            return allowed_compaction(
+                room, replace(to_compact, revisions_to_compact=step, mass_deleted_keys=bulk)
+            ).covers_all
 
-        verdict = decide_room(room, backlog)
-        step = await halved_for_bulk(member, self.compacted, verdict.revisions, fits, self._timeout)
-        return verdict if step == verdict.revisions else partial_verdict(step, room)
+        verdict = allowed_compaction(room, to_compact)
+        step = await halve_for_mass_deletion(
+            member, self.compacted, verdict.revisions, fits, self._timeout
+        )
+        return verdict if step == verdict.revisions else partial_allowance(step, room)
 
     async def _compact(self, voters: list[MemberClient], history: History, revision: int) -> None:
         """Compact to a revision. The last step goes through the election, unless the key announces it."""
         if revision < self._revision or (history.key_revision or 0) >= revision:
             await voters[0].compact(revision, timeout=self._timeout)
             return
-        state = State(history.key_version, revision)
-        if error := (await ask_until_sent(voters, state, timeout=self._timeout, once=True)).error:
+        state = ElectionState(history.key_version, revision)
+        if error := (
+            await run_round_on_any_voter(voters, state, timeout=self._timeout, once=True)
+        ).error:
             raise error

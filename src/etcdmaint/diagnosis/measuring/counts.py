@@ -43,8 +43,12 @@ def of_summary(report: ClusterSummary) -> Facts:
         alarms=frozenset(report.alarms).union(*(member.alarms for member in report.members)),
         armed_alarms=report.armed_alarms,
         checks=report.checks,
-        just_compacted=bool(history and history.compacted_revision and history.kept <= 2),
-        never_compacted=history.kept if history and not history.compacted_revision else 0,
+        just_compacted=bool(
+            history and history.compacted_revision and history.uncompacted_revisions <= 2
+        ),
+        never_compacted=history.uncompacted_revisions
+        if history and not history.compacted_revision
+        else 0,
         # kube-apiserver's compact_rev_key names a revision that etcd has not compacted.
         only_announced=bool(
             history and (history.key_revision or 0) > max(history.compacted_revision, 1)

@@ -42,12 +42,12 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
     with suppress(EtcdmaintError, TimeoutError):
         async with asyncio.timeout(_SECONDS):
             history = await read_history(member)
-            if history.kept <= MAX_CHANGE_REVISIONS:
+            if history.uncompacted_revisions <= MAX_CHANGE_REVISIONS:
                 min_bytes = min(
                     MAX_CHANGE_BYTES / 8, _MIN_SHARE * (await member.status()).db_size_in_use
                 )
             async with aclosing(
-                latest_changes(member, history.revision, history.kept - 1)
+                latest_changes(member, history.revision, history.uncompacted_revisions - 1)
             ) as windows:
                 async for changes in windows:
                     activity = ActivityWithTies(SystemClock(), object_reader)

@@ -181,7 +181,7 @@ def pace_of(report: ClusterSummary, now: WriteActivity, signs: GrowthSigns) -> P
         room = room - free_bytes
         free_bytes = 0
     # A compaction may have come between the survey and the count of old revisions.
-    revisions = report.history.kept if report.history else 0
+    revisions = report.history.uncompacted_revisions if report.history else 0
     # So also estimate history as the kept revisions, times the history that each watched write has left.
     by_revisions = (
         revisions * history_rate / max(now.count_to_rate_factor * now.seen_revisions, 0.001)

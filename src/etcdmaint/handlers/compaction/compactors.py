@@ -5,7 +5,7 @@ An EtcdConnection asks by its spec, and an EtcdCluster by an annotation. Their c
 *round* in each interval: all compactors of the etcd hold an election through a key, and the winner compacts.
 
 The winner *announces* its compaction in that key before it compacts, and may then fail. So `progress` has what
-a compactor knows of the election, and `progress.outcome` what etcd is known to have done. `etcd.witness`
+a compactor knows of the election, and `progress.announcements` what etcd is known to have done. `etcd.witness`
 observes how far etcd is compacted.
 """
 
@@ -23,7 +23,7 @@ from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
-from etcdmaint.compaction.progress import Progress, longest_gap
+from etcdmaint.compaction.progress import Progress, longest_gap_seconds
 from etcdmaint.errors import EtcdError, EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.etcd.types import format_id
@@ -144,7 +144,7 @@ class CompactionRequest:
         if self._participant is not None:
             self._compactors.leave(self._participant)
         if self._followed is not None:
-            self._followed.outcome.unfollow()
+            self._followed.announcements.unfollow()
         self.compactor = self._participant = self._asked_at = self._followed = None
         self._wait = None
         self.is_withheld = False
@@ -183,7 +183,7 @@ class CompactionRequest:
         self._followed = progress
         # The newest revision of etcd that the compactor knows of.
         head = max(progress.key_revision, compactor.state.revision)
-        await progress.outcome.confirm(etcd.witness, etcd.client, progress.interval, head)
+        await progress.announcements.confirm(etcd.witness, etcd.client, progress.interval, head)
 
     async def _continue_wait(self, obj: Json, interval: float) -> None:
         """Update the wait for a compaction, which outlasts restarts. Report it if an overdue one has ended."""
@@ -206,7 +206,7 @@ class CompactionRequest:
             return self._condition_across_restarts(self.compactor)
         assert etcd.error is not None
         assert self._asked_at is not None
-        if self._deps.clock.monotonic() - self._asked_at > longest_gap(interval):
+        if self._deps.clock.monotonic() - self._asked_at > longest_gap_seconds(interval):
             return _stalled(interval, etcd.error, "")
         return Condition(False, etcd.error.reason, str(etcd.error))
 
@@ -246,7 +246,7 @@ def show_compactors(compactors: Iterable[Compactor]) -> None:
         labels = (format_id(compactor.cluster_id), *compactor.owner)
         progress = compactor.progress
         metrics.COMPACTION_CLOCK.show(progress.key_version or None, *labels)
-        outcome = progress.outcome
+        outcome = progress.announcements
         # A standby does not check the rounds that others win, so its own figures may be long outdated. Export
         # them only if this replica checks (`is_followed`), or no announcement is `pending`.
         if outcome.is_followed or not outcome.pending:
@@ -270,7 +270,7 @@ def condition_of(progress: Progress, user: str) -> Condition:
     """Return the condition Compacting for a compactor's progress. `user` is its etcd user, or ""."""
     every = format_duration(progress.interval)
     # Others announce compactions, but etcd has shown none of them for two intervals.
-    if progress.outcome.is_broken and progress.error is None:
+    if progress.announcements.is_broken and progress.error is None:
         return _only_announced(progress.interval)
     if progress.stalled:
         return _stalled(progress.interval, progress.error, user)
@@ -283,11 +283,11 @@ def condition_of(progress: Progress, user: str) -> Condition:
             "The NOSPACE alarm is armed, and etcd refuses the election. This operator compacts without "
             "it, to the revision of one interval ago.",
         )
-    if (error := progress.outcome.error) is not None:
+    if (error := progress.announcements.error) is not None:
         why = f"etcd does not tell whether the winner of the election compacts: {error}"
         return Condition(None, error.reason, why)
     # No compaction has been confirmed since the start, or since the last stall.
-    if not progress.outcome.is_current:
+    if not progress.announcements.is_current:
         return Condition(
             None, _STARTING, f"The first compaction takes up to two intervals of {every}."
         )

@@ -10,7 +10,7 @@ from __future__ import annotations
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import AwaitedCompaction, ConnectionCondition, EtcdConnectionStatus
 from etcdmaint.compaction.manual import read_history
-from etcdmaint.compaction.progress import Progress, longest_gap
+from etcdmaint.compaction.progress import Progress, longest_gap_seconds
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.kube.client import Json
 
@@ -37,9 +37,9 @@ class CompactionWait:
         Raises EtcdError.
         """
         now = progress.clock.now()
-        compacted = progress.outcome.revision
+        compacted = progress.announcements.revision
         revision = max(progress.revision, compacted)
-        if progress.outcome.is_current or progress.interval != self._interval:
+        if progress.announcements.is_current or progress.interval != self._interval:
             # Compaction is known to work, or the interval was edited.
             self.awaited = None
         elif self._must_begin or self.is_overdue:
@@ -57,7 +57,7 @@ class CompactionWait:
         self._must_begin = False
         if (inherited := self._inherited) is None:
             return False
-        is_late = (now - inherited.since).total_seconds() > longest_gap(self._interval)
+        is_late = (now - inherited.since).total_seconds() > longest_gap_seconds(self._interval)
         self.is_overdue = is_late and self.awaited is inherited
         if compacted <= inherited.after_revision:
             return False

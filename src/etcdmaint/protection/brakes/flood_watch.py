@@ -115,7 +115,7 @@ async def read_changes(member: MemberClient, after: int = 0) -> tuple[list[KeyVa
     """Return the latest changes after a revision, as many as are cheap to read, and the newest revision."""
     history = await read_history(member)
     entries = list[KeyValue]()
-    revisions = min(history.kept - 1, history.revision - after)
+    revisions = min(history.uncompacted_revisions - 1, history.revision - after)
     async with aclosing(latest_changes(member, history.revision, revisions)) as windows:
         async for window in windows:
             entries = window

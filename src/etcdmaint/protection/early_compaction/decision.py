@@ -22,8 +22,8 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
-from etcdmaint.compaction.steps.decision import CompactionRoom, decide_room
-from etcdmaint.compaction.steps.step_size import ANY_BULK, Backlog
+from etcdmaint.compaction.steps.decision import CompactionSpace, allowed_compaction
+from etcdmaint.compaction.steps.step_size import UNLIMITED_KEYS, HistoryToCompact
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.early_compaction.growth import Growth, GrowthSample, Retention
 
@@ -97,7 +97,9 @@ def decide(growth: Growth, seen: CompactionInputs) -> CompactionStep | SkipReaso
     if seen.snapshot_wait > 2 * growth.lead:
         return SkipReason.SNAPSHOT
     # The very next revision is a bulk deletion that did not fit last time. Its size is not known here.
-    if seen.compacted == seen.bulk_after and not may_pass_bulk_deletion(growth, seen, 1, ANY_BULK):
+    if seen.compacted == seen.bulk_after and not may_pass_bulk_deletion(
+        growth, seen, 1, UNLIMITED_KEYS
+    ):
         return SkipReason.NO_ROOM
     wanted = goal.revision - seen.compacted
     size = step_size(growth, seen, growth.free, wanted)
@@ -138,9 +140,9 @@ def step_size(
     wanted = _fitting_disks(seen, free, wanted, bulk)
     if growth.free <= 0 and not seen.gains_little:
         return wanted  # the last moment
-    backlog = Backlog(wanted, wanted, seen.per_revision, bulk)
+    backlog = HistoryToCompact(wanted, wanted, seen.per_revision, bulk)
     # A snapshot can begin at any moment, so prefer a step that would fit even during one.
-    safe_size = _fitting(seen, 0.5 * free, replace(backlog, snapshot=True))
+    safe_size = _fitting(seen, 0.5 * free, replace(backlog, assume_snapshot=True))
     # To catch up, a step drops twice the revisions that are written during it: 1,000 for 50 a second and 10 s.
     falls_behind = safe_size < max(1, 2 * growth.revision_rate * growth.lead)
     # Old revisions may free little, and only a few steps are left to find that out.
@@ -164,13 +166,15 @@ def _fitting_disks(seen: CompactionInputs, free: float, wanted: int, bulk: int =
     """Return how many of the `wanted` revisions leave every member room on its disk, even during a snapshot."""
     # NOSPACE stops the writes at the quota, but not the copies.
     room = max(0, free) + seen.beyond_quota
-    backlog = Backlog(wanted, wanted, seen.per_revision, bulk, snapshot=True)
+    backlog = HistoryToCompact(wanted, wanted, seen.per_revision, bulk, assume_snapshot=True)
     return _fitting(seen, _MARGIN * room, backlog)
 
 
-def _fitting(seen: CompactionInputs, free: float, backlog: Backlog) -> int:
+def _fitting(seen: CompactionInputs, free: float, backlog: HistoryToCompact) -> int:
     """Return how many revisions of the backlog can be compacted with `free` bytes for the copies."""
-    return decide_room(CompactionRoom(free=free, values=seen.values), backlog).revisions
+    return allowed_compaction(
+        CompactionSpace(free_bytes=free, values=seen.values), backlog
+    ).revisions
 
 
 def _is_others_turn(growth: Growth, seen: CompactionInputs) -> bool:

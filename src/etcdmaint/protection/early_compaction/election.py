@@ -13,10 +13,10 @@ from collections.abc import Collection
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.election import (
     ALWAYS_COMPACTED,
-    KEY,
-    Result,
-    State,
-    advertised,
+    COMPACT_REV_KEY,
+    ElectionState,
+    RoundResult,
+    announced_revision,
     read_key,
     run_round,
 )
@@ -55,8 +55,8 @@ class EarlyCompactor:
         if self._clock.monotonic() < self._rights_at:
             return
         try:
-            never = Compare.mod_revision(KEY, -1)
-            await member.txn([never], [DeleteOp(KEY)], timeout=self._timeout)
+            never = Compare.mod_revision(COMPACT_REV_KEY, -1)
+            await member.txn([never], [DeleteOp(COMPACT_REV_KEY)], timeout=self._timeout)
             # A test compaction makes writes wait for any long read, and root needs no test. Older etcd
             # releases let other users compact too. They count each refused `is_root` as a fault of their
             # own, so it is not asked again after a refusal.
@@ -112,8 +112,8 @@ async def run_early_round(
     key, head = await read_key(member, timeout=timeout)
     if revision > head or key_version not in (None, key.version if key else 0):
         return False
-    # `advertised` is the revision to which the last winner has announced its compaction.
-    if key_version is None or (advertised(key, head) or 0) >= revision:
+    # `announced_revision` is the revision to which the last winner has announced its compaction.
+    if key_version is None or (announced_revision(key, head) or 0) >= revision:
         # The key must not go back. The winner that wrote it may have died before it compacted.
         with contextlib.suppress(RevisionCompacted):
             await member.compact(revision, timeout=timeout)
@@ -122,7 +122,7 @@ async def run_early_round(
     if check_right:
         with contextlib.suppress(RevisionCompacted):
             await member.compact(ALWAYS_COMPACTED, timeout=timeout)
-    outcome = await run_round(member, State(key_version, revision), timeout=timeout)
+    outcome = await run_round(member, ElectionState(key_version, revision), timeout=timeout)
     if outcome.error is not None:
         raise outcome.error
-    return outcome.result in (Result.WON, Result.RAW)
+    return outcome.result in (RoundResult.WON, RoundResult.RAW)

@@ -27,14 +27,22 @@ from functools import partial
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.clock import wait_for_event
 from etcdmaint.compaction.election import (
-    PHYSICAL_TIMEOUT,
-    advertised,
+    PHYSICAL_TIMEOUT_SECONDS,
+    announced_revision,
     read_key,
     wait_for_compaction,
 )
 from etcdmaint.compaction.manual import read_compacted, read_history
-from etcdmaint.compaction.steps.decision import ANY_HISTORY, CompactionRoom, decide_room
-from etcdmaint.compaction.steps.step_size import halved_for_bulk, keys_lost, keys_per_revision
+from etcdmaint.compaction.steps.decision import (
+    WORST_CASE_HISTORY,
+    CompactionSpace,
+    allowed_compaction,
+)
+from etcdmaint.compaction.steps.step_size import (
+    halve_for_mass_deletion,
+    keys_per_revision,
+    net_deleted_keys,
+)
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
@@ -291,7 +299,7 @@ class Prevention:
             compacted=compacted,
             key_version=key.version if key else 0,
             key_revision=key.mod_revision if key else 0,
-            announced=advertised(key, head) or 0,
+            announced=announced_revision(key, head) or 0,
             bulk_after=self._bulk_after,
             is_stepping=self._clock.monotonic() < self._stepping_until,
         )
@@ -328,7 +336,7 @@ class Prevention:
         size = step.revision - compacted
         fits = partial(may_pass_bulk_deletion, growth, inputs)
         try:
-            size = await halved_for_bulk(member, compacted, size, fits, self._timeout)
+            size = await halve_for_mass_deletion(member, compacted, size, fits, self._timeout)
         except RevisionCompacted:
             return SkipReason.OVERTAKEN
         self._bulk_after = 0 if size else compacted
@@ -393,28 +401,32 @@ class Prevention:
         sizes = self._sampler.sizes.get(self._followed)
         if not (sizes and sizes.quota) or self._sampler.alarms:
             return True
-        room = CompactionRoom(free=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use)
-        # `is_all`: the whole compaction fits. Ask with the worst assumptions first, and read more only if it
+        room = CompactionSpace(
+            free_bytes=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use
+        )
+        # `covers_all`: the whole compaction fits. Ask with the worst assumptions first, and read more only if it
         # does not.
-        if decide_room(room).is_all:
+        if allowed_compaction(room).covers_all:
             return True
         member = cluster.client(self._followed)
         values = await self.contents.values(cluster, target, self.growth.time_left)
         await self._backends.read(cluster, self._sampler.sizes)
         room = replace(room, values=values)
-        backlog = replace(ANY_HISTORY, snapshot=any(map(self._holds_pages, self._sampler.sizes)))
-        if decide_room(room, backlog).is_all:
+        backlog = replace(
+            WORST_CASE_HISTORY, assume_snapshot=any(map(self._holds_pages, self._sampler.sizes))
+        )
+        if allowed_compaction(room, backlog).covers_all:
             return True
         history = await read_history(member, timeout=self._timeout)
-        usual_keys = history.kept * keys_per_revision(
+        usual_keys = history.uncompacted_revisions * keys_per_revision(
             values.count, self._backends.puts, history.revision
         )
-        lost_keys = await keys_lost(
+        lost_keys = await net_deleted_keys(
             member, history.compacted_revision, history.revision, self._timeout
         )
         # A regular round takes no steps, so its history counts as one revision with all of these keys.
         bulk_keys = math.ceil(max(usual_keys, lost_keys)) - 1
-        return decide_room(room, replace(backlog, bulk=bulk_keys)).is_all
+        return allowed_compaction(room, replace(backlog, mass_deleted_keys=bulk_keys)).covers_all
 
     async def _run(
         self, cluster: ClusterClient, target: Target, revision: int, version: int | None
@@ -509,7 +521,7 @@ class Prevention:
 
         async def wait_for(member_id: int) -> None:
             try:
-                await wait_for_compaction([cluster.client(member_id)], PHYSICAL_TIMEOUT)
+                await wait_for_compaction([cluster.client(member_id)], PHYSICAL_TIMEOUT_SECONDS)
             except EtcdError as error:
                 errors[member_id] = error
             waiting.discard(member_id)

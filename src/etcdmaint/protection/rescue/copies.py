@@ -15,7 +15,7 @@ from functools import partial
 
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.manual import read_compacted
-from etcdmaint.compaction.steps.decision import CompactionRoom, decide_room
+from etcdmaint.compaction.steps.decision import CompactionSpace, allowed_compaction
 from etcdmaint.defrag.members import sizes_for_fill
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
@@ -40,11 +40,11 @@ async def why_disk_may_fill(target: Target, seen: ClusterStatus, *counts: Values
     Until the values are counted, all bytes in use may be copied. Each of the `counts` is asked only if
     what is known by then does not fit. A sample would not do: it can miss the large values.
     """
-    room = CompactionRoom(is_full=True, disks=known_disks(target, seen))
-    verdict = decide_room(room)
+    room = CompactionSpace(nospace_armed=True, disks=known_disks(target, seen))
+    verdict = allowed_compaction(room)
     for count in counts:
-        if not verdict.is_all:
-            verdict = decide_room(replace(room, values=await count()))
+        if not verdict.covers_all:
+            verdict = allowed_compaction(replace(room, values=await count()))
     return verdict.reason
 
 

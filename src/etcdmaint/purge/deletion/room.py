@@ -203,7 +203,7 @@ class PurgeWithinQuota(ABC):
         uncompacted_revisions = (
             0
             if self.history_seconds is None
-            else (await read_voter_history(self.etcd.cluster)).kept
+            else (await read_voter_history(self.etcd.cluster)).uncompacted_revisions
         )
         purging = PortionedPurge(
             objects,

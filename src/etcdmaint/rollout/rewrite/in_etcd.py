@@ -174,7 +174,7 @@ class Rewriter:
         """
         if not found.work.values:
             return
-        history = (await read_voter_history(self._cluster)).kept
+        history = (await read_voter_history(self._cluster)).uncompacted_revisions
         measure = partial(self._measure, found.progress)
         send = partial(self._send, found)
         with suppress(_PolicyChanged):

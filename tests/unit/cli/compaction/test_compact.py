@@ -15,7 +15,7 @@ import pytest
 from etcdmaint.cli.commands.compact import _follow
 from etcdmaint.cli.compaction.compacting import result_of
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.compaction.election import Result, Round, State
+from etcdmaint.compaction.election import ElectionState, Round, RoundResult
 from etcdmaint.errors import ClusterNotHealthy, ConnectionLost
 from etcdmaint.etcd.types import KeyValue
 
@@ -23,18 +23,30 @@ from etcdmaint.etcd.types import KeyValue
 @pytest.mark.parametrize(
     ("held", "code", "text"),
     [
-        (Round(Result.LOST, State(3, 90), 70), ExitCode.DONE, "won this interval (revision 70)"),
-        (Round(Result.LOST, State(0, 90)), ExitCode.DONE, "changed or deleted the key"),
-        (Round(Result.LOST, State(), new_world=True), ExitCode.FAILED, "is younger now"),
         (
-            Round(Result.BOOTSTRAP, State(), new_world=True),
+            Round(RoundResult.LOST, ElectionState(3, 90), 70),
+            ExitCode.DONE,
+            "won this interval (revision 70)",
+        ),
+        (
+            Round(RoundResult.LOST, ElectionState(0, 90)),
+            ExitCode.DONE,
+            "changed or deleted the key",
+        ),
+        (
+            Round(RoundResult.LOST, ElectionState(), store_was_restored=True),
+            ExitCode.FAILED,
+            "is younger now",
+        ),
+        (
+            Round(RoundResult.BOOTSTRAP, ElectionState(), store_was_restored=True),
             ExitCode.FAILED,
             "nothing was compacted",
         ),
     ],
 )
 def test_a_round_that_compacts_nothing_says_why(held: Round, code: ExitCode, text: str) -> None:
-    found = result_of(held, State(2, 80))
+    found = result_of(held, ElectionState(2, 80))
     assert found.exit_code == code
     assert text in found.message
 

@@ -33,7 +33,7 @@ def compact(scene, spare=300 * MIB, values=LARGE, beside_one=LARGE, goal=GOAL):
     async def main():
         store = AsyncMock(wait_for_snapshot=snapshot_ends)
         store.usage.return_value = QuotaUsage(QUOTA - spare, QUOTA, spare, values)
-        store.read_beside.side_effect = lambda first, last, _: (
+        store.read_neighbor_values.side_effect = lambda first, last, _: (
             beside_one if last == first + 1 else values
         )
         await SteppedCompaction(await scene.connect(), goal, store, 5.0).run()
@@ -81,7 +81,7 @@ def test_the_wait_for_a_snapshot_ends_when_there_is_room(scene):
         return QuotaUsage(QUOTA - spare, QUOTA, spare, LARGE)
 
     async def main():
-        store.usage.side_effect, store.read_beside.return_value = usage, LARGE
+        store.usage.side_effect, store.read_neighbor_values.return_value = usage, LARGE
         await SteppedCompaction(await scene.connect(), GOAL, store, 5.0).run()
 
     timeless(main())

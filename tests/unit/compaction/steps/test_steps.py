@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.compaction.steps import stepped as _steps
-from etcdmaint.compaction.steps.decision import decide_room
-from etcdmaint.compaction.steps.step_size import Backlog
+from etcdmaint.compaction.steps.decision import allowed_compaction
+from etcdmaint.compaction.steps.step_size import HistoryToCompact
 from etcdmaint.compaction.steps.stepped import SteppedCompaction
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, copied_by_compaction
@@ -21,11 +21,11 @@ from tests.unit.compression.objects import entry
 MIB, GIB = 1 << 20, 1 << 30
 SMALL = ValueSizes.from_size_counts([(2048, 500_000)])
 MIXED = ValueSizes.from_size_counts([*SMALL.size_counts, (500_000, 1000)])
-HISTORY = Backlog(30_000, 30_000)
+HISTORY = HistoryToCompact(30_000, 30_000)
 
 
 def next_step(usage, free, backlog, beside=None):
-    return decide_room(_steps._room(usage, free, beside), backlog).revisions
+    return allowed_compaction(_steps._room(usage, free, beside), backlog).revisions
 
 
 def holding(values, old=0):
@@ -39,36 +39,36 @@ def holding(values, old=0):
     ),
     st.integers(-MIB, GIB),
     st.builds(
-        Backlog,
-        wanted=st.integers(1, 10**5),
-        kept=st.just(10**5),
-        per_revision=st.integers(1, 100),
-        bulk=st.sampled_from([0, 1000]),
-        snapshot=st.booleans(),
+        HistoryToCompact,
+        revisions_to_compact=st.integers(1, 10**5),
+        total_revisions=st.just(10**5),
+        keys_per_revision=st.integers(1, 100),
+        mass_deleted_keys=st.sampled_from([0, 1000]),
+        assume_snapshot=st.booleans(),
     ),
 )
 def test_the_copies_of_every_step_fit(values, room, backlog):
     step = next_step(holding(values), room, backlog)
-    keys = step * backlog.per_revision + backlog.bulk
-    assert 0 <= step <= backlog.wanted
-    assert not step or copied_by_compaction(values, keys, snapshot=backlog.snapshot) <= room
+    keys = step * backlog.keys_per_revision + backlog.mass_deleted_keys
+    assert 0 <= step <= backlog.revisions_to_compact
+    assert not step or copied_by_compaction(values, keys, snapshot=backlog.assume_snapshot) <= room
 
 
 def test_many_keys_are_walked_once_unless_large_values_lie_beside_their_history():
-    assert next_step(holding(SMALL), 30 * MIB, HISTORY) == HISTORY.wanted
+    assert next_step(holding(SMALL), 30 * MIB, HISTORY) == HISTORY.revisions_to_compact
     assert next_step(holding(MIXED), 30 * MIB, HISTORY) == 10
-    assert next_step(holding(MIXED), 30 * MIB, HISTORY, SMALL) == HISTORY.wanted
+    assert next_step(holding(MIXED), 30 * MIB, HISTORY, SMALL) == HISTORY.revisions_to_compact
 
 
 def test_large_old_revisions_make_steps_smaller():
-    few = Backlog(400, 400)
+    few = HistoryToCompact(400, 400)
     values = ValueSizes.from_size_counts([(50_000, 10_000)])
     assert next_step(holding(values), 30 * MIB, few) == 104
     assert next_step(holding(values, old=400 * MIB), 30 * MIB, few) == 5
 
 
 def test_keys_that_one_revision_may_have_deleted_must_fit_into_each_step():
-    assert next_step(holding(MIXED), 30 * MIB, replace(HISTORY, bulk=1000)) == 0
+    assert next_step(holding(MIXED), 30 * MIB, replace(HISTORY, mass_deleted_keys=1000)) == 0
 
 
 def large(revision):
@@ -107,8 +107,8 @@ async def test_a_store_is_read_again_only_if_that_is_quick(monkeypatch, quota, r
     """Stands in for an etcd with large values throughout, where no reading saves a step."""
     values = ValueSizes.from_size_counts([(quota // 2048, 1700)])
     usage = QuotaUsage(values.total_bytes, quota, quota - values.total_bytes, values)
-    history = SimpleNamespace(revision=1701, compacted_revision=1, kept=1700)
-    store = AsyncMock(**{"usage.return_value": usage, "read_beside.return_value": values})
+    history = SimpleNamespace(revision=1701, compacted_revision=1, uncompacted_revisions=1700)
+    store = AsyncMock(**{"usage.return_value": usage, "read_neighbor_values.return_value": values})
     monkeypatch.setattr(_steps, "ask_any_voter", AsyncMock(return_value=(None, [])))
     monkeypatch.setattr(_steps, "read_voter_history", AsyncMock(return_value=history))
     monkeypatch.setattr(_steps, "wait_for_compaction", AsyncMock())
@@ -118,8 +118,11 @@ async def test_a_store_is_read_again_only_if_that_is_quick(monkeypatch, quota, r
         _answering_voters = AsyncMock(return_value={1: member})
 
         async def _compact(self, voters, history, revision):
-            history.compacted_revision, history.kept = revision, history.revision - revision
+            history.compacted_revision, history.uncompacted_revisions = (
+                revision,
+                history.revision - revision,
+            )
 
     metrics = MemberMetrics(keys=1700)
     await Stepped(AsyncMock(**{"metrics.return_value": metrics}), 1701, store, 1.0).run()
-    assert (history.kept, store.read_beside.await_count) == (0, readings)
+    assert (history.uncompacted_revisions, store.read_neighbor_values.await_count) == (0, readings)

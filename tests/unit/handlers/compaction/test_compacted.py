@@ -160,9 +160,9 @@ async def test_a_standby_shows_no_time_for_a_round_that_it_has_not_checked(monke
     async with scene(True, **EVERY) as world:
         await world.clock.advance(310)
         (compactor,) = world.compactors
-        compactor.progress.outcome.unfollow()
+        compactor.progress.announcements.unfollow()
         assert last_success(world, monkeypatch)
-        compactor.progress.key_read(9, 99, 98)
+        compactor.progress.record_key_read(9, 99, 98)
         assert last_success(world, monkeypatch) is None
 
 

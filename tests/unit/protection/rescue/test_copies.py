@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.compaction.election import Result, State, run_round
+from etcdmaint.compaction.election import ElectionState, RoundResult, run_round
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import ControllerDeadline
@@ -128,12 +128,16 @@ async def test_a_regular_round_does_not_take_silence_for_room(monkeypatch):
         await copies.RoundDiskCheck(FakeClock(), 5).require_room(cluster, target, Mock(), 5)
 
 
-@pytest.mark.parametrize(("nospace", "result"), [(False, Result.WON), (True, Result.ERROR)])
+@pytest.mark.parametrize(
+    ("nospace", "result"), [(False, RoundResult.WON), (True, RoundResult.ERROR)]
+)
 async def test_only_a_round_under_nospace_asks_for_room_and_the_next_has_a_newer_revision(
     nospace, result
 ):
     store = WatchedStore(revision=10)
     store.nospace = nospace
-    held = await run_round(store, State(0, 5), require_room=AsyncMock(side_effect=NoDiskSpace("")))
+    held = await run_round(
+        store, ElectionState(0, 5), require_room=AsyncMock(side_effect=NoDiskSpace(""))
+    )
     assert (held.result, bool(store.compactions)) == (result, not nospace)
     assert held.state.revision == store.revision
