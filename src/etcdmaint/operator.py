@@ -73,7 +73,7 @@ from etcdmaint.kube.auth.access import ApiAccess, load_access
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.leases import Elector, LeaseTiming, own_identity
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from etcdmaint.kube.targets.probes import CONTROL_PLANE_NAMESPACE
 from etcdmaint.kube.targets.resolver import ClusterResolver
 from etcdmaint.observability import metrics
@@ -261,7 +261,7 @@ class Operator:
             identity=self._identity,
             timing=lease_timing,
             clock=self._clock,
-            changed=metrics.LEADER.labels(options.lease_name).set,
+            on_leadership_change=metrics.LEADER.labels(options.lease_name).set,
         )
         self._handshakes = PendingHandshakes()
         self._build(address_map, lease_timing)
@@ -278,7 +278,7 @@ class Operator:
         resolver = ClusterResolver(api, clock)
         self._deps = Dependencies(
             api=api,
-            clusters=Clusters(
+            clusters=TargetFinder(
                 api, address_map, _control_plane_namespaces(options), self._handshakes, clock=clock
             ),
             events=self._events,
@@ -381,7 +381,7 @@ class Operator:
         """Each second, notify quota protection whether no replica leads. It then exports etcd's sizes."""
         while True:
             for each in self._protections:
-                each.set_leaderless(self._elector.vacant and not self._term.begun)
+                each.set_leaderless(self._elector.seems_leaderless and not self._term.begun)
             await self._clock.sleep(1.0)
 
     async def _unless_stopped(self, work: Coroutine[Any, Any, None]) -> bool:

@@ -19,7 +19,7 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames as compression_frames
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.observability import metrics
 from etcdmaint.rollout.servers import routes as compression_routes
@@ -60,7 +60,7 @@ class Operator:
 
     def __init__(self, etcd, monkeypatch, **options):
         self.api, self.clock, self.events = Api(), FakeClock(), []
-        self.routes, self.unproven = Routes(1, 1), ""
+        self.routes, self.unproven = GatewayRoutes(1, 1), ""
         self.target = Target(seeds=(Endpoint.parse(etcd.client_urls[0]),))
         self.api.put(
             NAMESPACES, {"metadata": {"name": "kube-system", "namespace": "", "uid": "test"}}
@@ -139,7 +139,9 @@ async def test_frames_without_an_object_are_reported_until_the_last_is_gone(
 
     door.delete(RECORD)
     operator = Operator(etcd, monkeypatch)
-    operator.routes = Routes(1, 0, "it reads past", bypassed=True, direct=("a",))
+    operator.routes = GatewayRoutes(
+        1, 0, "it reads past", is_bypassed=True, bypassing_addresses=("a",)
+    )
     assert await operator.faults() == {"Compressing", "Readable"}
     for number in range(16):
         door.put(KEY + b"%d" % number, encode(PLAIN))
@@ -159,10 +161,20 @@ async def test_frames_without_an_object_are_reported_until_the_last_is_gone(
 @pytest.mark.parametrize(
     ("routes", "is_reported"),
     [
-        (Routes(2, 1, "one is down"), True),
-        (Routes(fault="they may not be listed"), True),
-        (Routes(2, 2, "kubeadm drops the flags", doubt="kubeadm drops the flags"), True),
-        (Routes(2, 1, "it reads past", bypassed=True, direct=("of 1.38",)), False),
+        (GatewayRoutes(2, 1, "one is down"), True),
+        (GatewayRoutes(fault="they may not be listed"), True),
+        (
+            GatewayRoutes(
+                2, 2, "kubeadm drops the flags", unverified_reason="kubeadm drops the flags"
+            ),
+            True,
+        ),
+        (
+            GatewayRoutes(
+                2, 1, "it reads past", is_bypassed=True, bypassing_addresses=("of 1.38",)
+            ),
+            False,
+        ),
     ],
 )
 async def test_frames_without_an_object_need_a_proof_for_each_old_api_server(
@@ -182,10 +194,10 @@ async def test_a_policy_outlasts_its_object_and_a_bypass_pauses_it(etcd, door, m
         return await operator.faults()
 
     publish(etcd, policy("pods"))
-    assert await faults(Routes(1, 1)) == {"Configured"}
-    bypass = Routes(1, 0, "it reads past", bypassed=True, direct=("a",))
+    assert await faults(GatewayRoutes(1, 1)) == {"Configured"}
+    bypass = GatewayRoutes(1, 0, "it reads past", is_bypassed=True, bypassing_addresses=("a",))
     assert await faults(bypass) == {"Configured", "Compressing", "Readable"}
-    assert await faults(Routes(1, 1)) == {"Configured"}
+    assert await faults(GatewayRoutes(1, 1)) == {"Configured"}
     assert door.get_value(policy_key("/registry")) == policy("pods")
 
 
@@ -212,7 +224,7 @@ async def test_the_watch_ends_when_api_servers_of_1_38_have_taken_over(etcd, doo
     operator = Operator(etcd, monkeypatch)
     operator.api.version, operator.routes = (
         V1_38,
-        Routes(1, 0, "it reads past", bypassed=True, direct=("a",)),
+        GatewayRoutes(1, 0, "it reads past", is_bypassed=True, bypassing_addresses=("a",)),
     )
     assert await operator.faults() == {"Compressing"}
     door.delete(RECORD)

@@ -24,7 +24,7 @@ from etcdmaint.errors import LeaseNotFound, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
-from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.kube.client import Forbidden, KubeApi
 from etcdmaint.kube.resources import LEASES, NAMESPACES
 from etcdmaint.rollout.servers import routes as compression_routes
@@ -63,10 +63,10 @@ class Publisher(GatewayPublisher):
         self.prefix = prefix or f"/registry-{next(NUMBERS)}"
         self.clock, self.api = FakeClock(), FakeApi()
         self.api.put(NAMESPACES, {"metadata": {"name": "kube-system", "namespace": "", "uid": uid}})
-        self.routes: dict[str, Routes] = {}
+        self.routes: dict[str, GatewayRoutes] = {}
 
-        async def check(_: object, __: str, plural: str, *___: object) -> Routes:
-            return self.routes.get(plural, Routes(1, 1))
+        async def check(_: object, __: str, plural: str, *___: object) -> GatewayRoutes:
+            return self.routes.get(plural, GatewayRoutes(1, 1))
 
         monkeypatch.setattr(compression_routes, "check_routes", check)
         super().__init__(cast("KubeApi", self.api), self.clock, self.prefix, CHECK_EVERY)
@@ -193,7 +193,11 @@ async def test_each_policy_has_a_fresh_lease_that_does_not_expire_and_none_is_le
 async def test_with_frames_only_a_bypass_or_a_person_stops_compression(etcd, client, monkeypatch):
     """Each step is taken by a new operator process."""
     prefix, door = Publisher(monkeypatch).prefix, etcd.leader().gateway
-    proven, absent, bypass = Routes(2, 2), Routes(2, 1, "away"), Routes(2, 1, "past", bypassed=True)
+    proven, absent, bypass = (
+        GatewayRoutes(2, 2),
+        GatewayRoutes(2, 1, "away"),
+        GatewayRoutes(2, 1, "past", is_bypassed=True),
+    )
 
     async def compresses(*steps):
         found = []
@@ -215,7 +219,7 @@ async def test_with_frames_only_a_bypass_or_a_person_stops_compression(etcd, cli
 async def test_a_gateway_that_reports_late_once_is_no_bypass(client, monkeypatch):
     publisher = Publisher(monkeypatch)
     await publisher.publish(client, "configmaps")
-    answers = [Routes(1, 1), Routes(1, 0, "past", bypassed=True)]
+    answers = [GatewayRoutes(1, 1), GatewayRoutes(1, 0, "past", is_bypassed=True)]
 
     async def check(*_):
         return answers.pop()
@@ -304,7 +308,7 @@ async def test_what_an_api_server_reads_past_the_gateways_is_verified_and_not_co
     """The others are compressed all the same, and it is as soon as the way is right."""
     publisher = Publisher(monkeypatch)
     names = ("configmaps", "pods")
-    publisher.routes["pods"] = Routes(2, 1, "API server b reads past", bypassed=True)
+    publisher.routes["pods"] = GatewayRoutes(2, 1, "API server b reads past", is_bypassed=True)
     _, status = await publisher.publish(client, *names, select=names)
     publisher.record(etcd, "a", status.policy_revision or 0)
     said, status = await publisher.publish(client, *names, select=names)
@@ -315,7 +319,7 @@ async def test_what_an_api_server_reads_past_the_gateways_is_verified_and_not_co
     _, status = await publisher.publish(client, *names, select=names)
     assert status.compressed == names
     # A way that was right is looked at again, later.
-    publisher.routes["pods"] = Routes(2, 1, "API server b reads past", bypassed=True)
+    publisher.routes["pods"] = GatewayRoutes(2, 1, "API server b reads past", is_bypassed=True)
     assert (await publisher.publish(client, *names, select=names))[1].compressed == names
     publisher.clock.time += CHECK_EVERY
     assert (await publisher.publish(client, *names, select=names))[1].compressed == ("configmaps",)
@@ -328,7 +332,7 @@ async def test_before_a_resource_is_compressed_its_way_is_checked_anew(
     publisher = Publisher(monkeypatch)
     _, status = await publisher.publish(client)
     assert status.through_gateways == 1
-    publisher.routes["configmaps"] = Routes(1, 0, "it reads past them")
+    publisher.routes["configmaps"] = GatewayRoutes(1, 0, "it reads past them")
     _, status = await publisher.publish(client, "configmaps")
     assert status.compressed == ()
 
@@ -345,7 +349,9 @@ async def test_an_api_server_that_has_started_is_looked_at_at_once(
 
     start("b_1")
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ("configmaps",)
-    publisher.routes["configmaps"] = Routes(2, 1, "API server b reads past", bypassed=True)
+    publisher.routes["configmaps"] = GatewayRoutes(
+        2, 1, "API server b reads past", is_bypassed=True
+    )
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ("configmaps",)
     start("b_2")
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ()
@@ -448,7 +454,7 @@ async def test_gateways_that_cannot_report_to_a_full_etcd_are_no_bypass(etcd, cl
     await publisher.publish(client, "configmaps")
     publisher.record(etcd, "a", 1)
     door.put(f"{publisher.prefix}/configmaps/d/a".encode(), encode(b"x" * 4000))
-    publisher.routes["configmaps"] = Routes(1, 0, "it reads past", bypassed=True)
+    publisher.routes["configmaps"] = GatewayRoutes(1, 0, "it reads past", is_bypassed=True)
     publisher.clock.time += CHECK_EVERY
     alarm = {"memberID": str(etcd.leader().id), "alarm": "NOSPACE", "action": "ACTIVATE"}
     door.post("/v3/maintenance/alarm", alarm)

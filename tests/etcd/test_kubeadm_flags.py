@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint.host.api_server_manifest import ApiServerManifest
-from etcdmaint.kube.api_servers.kubeadm_flags import ETCD_FLAGS, settings_of
+from etcdmaint.kube.api_servers.kubeadm_flags import ETCD_FLAGS, parse_kubeadm_settings
 from tests.etcd.hosts import MANIFESTS, Host
 
 pytestmark = pytest.mark.etcd
@@ -35,6 +35,6 @@ def test_kubeadm_writes_the_etcd_flags_that_were_foretold(entries, etcd, tmp_pat
     with Host(tmp_path, monkeypatch) as host:
         host.kubeadm("control-plane apiserver", **cluster)
     written = ApiServerManifest.read(host.path(f"{MANIFESTS}/kube-apiserver.yaml")).flags
-    foretold = {"--etcd-servers": DIRECT, **settings_of(cluster).flags}
+    foretold = {"--etcd-servers": DIRECT, **parse_kubeadm_settings(cluster).flags}
     for flag in ETCD_FLAGS:
         assert sorted(foretold.get(flag, "").split(",")) == sorted(written.get(flag, "").split(","))

@@ -14,7 +14,7 @@ from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import TLSFailed
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.transport.access import Tls
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.cluster.objects import path_of
 from tests.life.scenes import Scene
 from tests.life.virtual.etcd import Etcd
@@ -106,7 +106,7 @@ class Stage(VirtualStage):
 
     def change_target(self, monkeypatch, *, tls, seeds=None):
         """Give the EtcdConnection other credentials, and perhaps endpoints. A full etcd takes no PATCH."""
-        find = Clusters.find
+        find = TargetFinder.find
 
         async def find_changed(*arguments):
             target = await find(*arguments)
@@ -114,7 +114,7 @@ class Stage(VirtualStage):
             access = replace(target.access, tls=tls, memory=memory)
             return replace(target, seeds=seeds or target.seeds, access=access)
 
-        monkeypatch.setattr(Clusters, "find", find_changed)
+        monkeypatch.setattr(TargetFinder, "find", find_changed)
 
     def refuse(self, tls):
         """Have the members of this etcd fail each handshake with these credentials."""

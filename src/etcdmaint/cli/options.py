@@ -226,7 +226,7 @@ class Kubernetes:
             chosen = (self.kubeconfig or "", self.context or "")
             # A credential plugin may ask on the terminal.
             with hidden():
-                self._loaded.append(await load_access(*chosen, otherwise=self.otherwise))
+                self._loaded.append(await load_access(*chosen, fallback_kubeconfig=self.otherwise))
         return self._loaded[0]
 
     @asynccontextmanager

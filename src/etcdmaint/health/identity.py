@@ -18,6 +18,6 @@ ANOTHER_UID = "Namespace kube-system has another UID there: it is another API se
 
 
 def identity_of(unproven_reason: str) -> ClusterIdentity:
-    """Turn the answer of `cluster_identity.unproven_reason` in `kube/` into a value."""
+    """Turn the answer of `cluster_identity.why_not_proven_own_etcd` in `kube/` into a value."""
     by_reason = {"": ClusterIdentity.OWN, ANOTHER_UID: ClusterIdentity.ANOTHER}
     return by_reason.get(unproven_reason, ClusterIdentity.UNKNOWN)

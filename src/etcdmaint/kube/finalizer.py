@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdmaint.api.names import FINALIZER
-from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound, read_exactly
+from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound, read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
 
 
@@ -20,7 +20,7 @@ async def set_finalizer(api: KubeApi, ref: ObjectRef, *, present: bool) -> bool:
     """
     while True:
         try:
-            obj = await read_exactly(api, ref)
+            obj = await read_checking_uid(api, ref)
             if has_finalizer(obj) == present:
                 return False
             metadata = obj["metadata"]

@@ -52,12 +52,12 @@ class Host(FakePlane):
         spec = {"holderIdentity": "another", "leaseDurationSeconds": 3600, "renewTime": now}
         self.lease = {"metadata": {"name": "lease", "resourceVersion": "9"}, "spec": spec}
 
-    def at(self, address):
+    def for_server(self, address):
         if self.path.read_text() != self._running:
             self._running = self.path.read_text()
             self._restart()
         self.fleet = Fleet((self.other, self.server), self.fleet.missing)
-        return super().at(address)
+        return super().for_server(address)
 
     async def list(self, resource, namespace="", *, labels="", **_):
         if resource == COMPRESSIONS:

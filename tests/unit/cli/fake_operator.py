@@ -38,8 +38,8 @@ class FakeOperator(Api):
     def __init__(self, etcdmaint, monkeypatch):
         super().__init__()
         self.plane = FakePlane(etcdmaint, monkeypatch)
-        self.etcd, self.run, self.document = self.plane.etcd, self.plane.run, self.plane.document
-        self.at, self.server_now = self.plane.at, self.plane.server_now
+        self.etcd, self.run, self.get_json = self.plane.etcd, self.plane.run, self.plane.get_json
+        self.for_server, self.server_now = self.plane.for_server, self.plane.server_now
         self.version, self.defrag_phase, self.restarts = V1_38, "Complete", True
         self.reports, self.story, self.denied, self.mutated = [COMPLETE], [], set(), set()
         self.defrag_conditions = []

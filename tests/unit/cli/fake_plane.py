@@ -73,7 +73,11 @@ def rates_of_exact_scans(monkeypatch):
 
 class _Access:
     def __init__(self, server=""):
-        self.server, self.address, self.at = server, server.removeprefix("https://"), _Access
+        self.server, self.address, self.for_server = (
+            server,
+            server.removeprefix("https://"),
+            _Access,
+        )
 
 
 class FakePlane:
@@ -93,7 +97,9 @@ class FakePlane:
         monkeypatch.setattr(ConnectionOptions, "open", self._open)
         monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
         monkeypatch.setattr(Kubernetes, "access", AsyncMock(return_value=_Access()))
-        monkeypatch.setattr(api_server, "KubeApi", lambda access, **_: self.at(access.address))
+        monkeypatch.setattr(
+            api_server, "KubeApi", lambda access, **_: self.for_server(access.address)
+        )
         monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
         monkeypatch.setattr(click, "confirm", self._confirm)
         # The host has no static Pods.
@@ -134,7 +140,7 @@ class FakePlane:
     def server_now(self):
         return START + timedelta(seconds=self.loop.now)
 
-    async def document(self, path, _accept=""):
+    async def get_json(self, path, _accept=""):
         if "?" in path:
             resource = SERVED[path.partition("?")[0].rpartition("/")[2]]
             prefix = Keyspace().prefix(resource.group, resource.plural)
@@ -161,7 +167,7 @@ class FakePlane:
     async def list(self, resource, _namespace="", **_):
         return objects_of(self.fleet, self.server_now()).get(resource.plural, [])
 
-    def at(self, address):
+    def for_server(self, address):
         (server,) = (each for each in self.fleet.servers if each.address == address)
         return FakeServer(server, self)
 

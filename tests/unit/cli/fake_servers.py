@@ -37,13 +37,13 @@ class FakeServer:
     """Stands for the client of one API server. All have the objects of `api`."""
 
     def __init__(self, server, api):
-        self._server, self.get, self.list, self.document = server, api.get, api.list, api.document
+        self._server, self.get, self.list, self.get_json = server, api.get, api.list, api.get_json
         self.server_now = api.server_now
 
     async def server_version(self):
         return self._server.version
 
-    async def text(self, _path):
+    async def get_text(self, _path):
         if (loaded := self._server.loaded) is None:
             raise Unavailable(self._server.fault)
         lines = [f"process_start_time_seconds {loaded.started}"] * bool(loaded.started)

@@ -20,7 +20,7 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from etcdmaint.kube.targets.cozystack import CLUSTER_LABEL
 from tests.unit.clock import START
 from tests.unit.kube.fakes import FakeApi
@@ -98,7 +98,7 @@ class Scene:
         self.restart()
 
     def restart(self):
-        self.clusters = Clusters(self.api, AddressMap())
+        self.clusters = TargetFinder(self.api, AddressMap())
 
     def edit(self, **spec):
         self.obj["spec"] |= spec

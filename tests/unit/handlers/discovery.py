@@ -17,5 +17,5 @@ def discovering(api, answer, groups=()):
             raise answer
         return {"resources": [{"name": name} for name in answer]}
 
-    api.document = document
+    api.get_json = document
     return ClusterResolver(api, api.clock)

@@ -79,7 +79,7 @@ class FakeApi:
     def server_now(self) -> datetime:
         return self.clock.now()
 
-    def age(self, obj: dict[str, Any]) -> float:
+    def age_seconds(self, obj: dict[str, Any]) -> float:
         return 60.0
 
     async def get(self, resource: Resource, namespace: str, name: str, **_: Any) -> dict[str, Any]:

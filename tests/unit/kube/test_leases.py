@@ -73,7 +73,7 @@ def elector(
         identity=identity,
         timing=TIMING,
         clock=clock,
-        changed=told.append,
+        on_leadership_change=told.append,
     )
 
 
@@ -416,7 +416,7 @@ async def test_a_lease_that_is_dated_in_the_future_and_not_renewed_is_vacant() -
     second = elector(store, clock, "b")
     waiting = asyncio.create_task(second.acquire())
     await clock.advance(9)
-    assert not second.vacant
+    assert not second.seems_leaderless
     await clock.advance(2)
-    assert second.vacant
+    assert second.seems_leaderless
     waiting.cancel()

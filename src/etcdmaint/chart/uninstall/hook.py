@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Self
 
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.kube.client import Json, KubeApi, NotFound, read_exactly
+from etcdmaint.kube.client import Json, KubeApi, NotFound, read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
 
 _OPERATOR = "etcdmaint.io/operator-deployment"
@@ -48,7 +48,7 @@ class UninstallHook:
     @classmethod
     async def read(cls, api: KubeApi, job: ObjectRef, deployment: ObjectRef) -> Self:
         """Read the Job. Raises KubeError."""
-        metadata = (await read_exactly(api, job))["metadata"]
+        metadata = (await read_checking_uid(api, job))["metadata"]
         annotations = nested_mapping(metadata, "annotations")
         # The field manager that owns the Pod template is the program that has created the Job.
         creators = [
@@ -73,7 +73,7 @@ class UninstallHook:
     async def obstacle(self, api: KubeApi) -> str | None:
         """Return why the Job must change nothing now, or None. Raises KubeError."""
         try:
-            operator = (await read_exactly(api, self.deployment))["metadata"]
+            operator = (await read_checking_uid(api, self.deployment))["metadata"]
         except NotFound:
             operator = None
         if not self._is_hook(operator):

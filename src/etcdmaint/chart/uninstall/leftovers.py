@@ -13,7 +13,7 @@ from typing import Any
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound, read_exactly
+from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound, read_checking_uid
 from etcdmaint.kube.resources import PODS, ObjectRef
 
 _STOPPED = Condition(
@@ -34,7 +34,7 @@ _MEASURED = (
 async def release_lease(api: KubeApi, ref: ObjectRef) -> None:
     """Free a Lease whose holder's Pod is gone, so that the next install need not wait. Raises KubeError."""
     with suppress(NotFound, Conflict):  # a conflict is a renewal, or a new holder
-        lease = await read_exactly(api, ref)
+        lease = await read_checking_uid(api, ref)
         if holder := nested_mapping(lease, "spec").get("holderIdentity"):
             try:
                 await api.get(PODS, ref.namespace, holder)
@@ -59,7 +59,7 @@ async def _mark(api: KubeApi, connection: Json) -> None:
             try:
                 await api.patch_status(ref, patch, connection["metadata"]["resourceVersion"])
             except Conflict:
-                connection = await read_exactly(api, ref)
+                connection = await read_checking_uid(api, ref)
             else:
                 return
 

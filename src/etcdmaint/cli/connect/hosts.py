@@ -25,7 +25,7 @@ from etcdmaint.kube.targets.host_record import (
     NAMESPACE,
     SECRET,
     MemberRecord,
-    Records,
+    MemberRecordsByConnection,
     annotation_of,
     format_record,
     parse_record,
@@ -58,9 +58,9 @@ async def survey(connection: ConnectionOptions, cluster: ClusterClient) -> Surve
         return Survey(member_ids)
 
 
-async def record_hosts(api: KubeApi, surveys: Mapping[str, Survey]) -> Records:
+async def record_hosts(api: KubeApi, surveys: Mapping[str, Survey]) -> MemberRecordsByConnection:
     """Store the surveys, which are given by their connection's name. Return the records that are in force."""
-    records: Records = {}
+    records: MemberRecordsByConnection = {}
 
     async def attempt() -> None:
         nonlocal records

@@ -97,9 +97,10 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
     if credentials.ca:
         ca = _in_secret(credentials.ca, "the CA")
         tls = spec["tls"] = dict[str, object](caSecretRef={"name": ca.name, "key": ca.key})
-        if credentials.pair:
+        if credentials.client_cert_and_key:
             certificate, key = (
-                _in_secret(each, "the client certificate") for each in credentials.pair
+                _in_secret(each, "the client certificate")
+                for each in credentials.client_cert_and_key
             )
             if certificate.name != key.name:
                 raise click.ClickException(
@@ -229,7 +230,9 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
 async def _hosts_for_operator(api: KubeApi, statefulset: StatefulSet) -> list[Host] | None:
     """Return the sizes as the operator will find them, or None if a claim cannot be read."""
     hosts = PodHosts(api, statefulset.namespace, SystemClock())
-    answered = await hosts.note(dict(enumerate(dict(pod.obj) for pod in statefulset.pods)))
+    answered = await hosts.update_from_pods(
+        dict(enumerate(dict(pod.obj) for pod in statefulset.pods))
+    )
     return list(hosts.values()) if answered else None
 
 

@@ -50,14 +50,16 @@ async def with_readers(
         return facts
     try:
         if kubernetes:
-            from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
+            from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
             from etcdmaint.rollout.servers.readers import old_servers
 
             prefix = keyspace.root.decode("utf-8", "replace")
             timeout = connection.command_timeout
             async with asyncio.timeout(2 * timeout) as deadline, kubernetes.api() as api:
                 # `why` is empty if these API servers are proven to use this etcd.
-                if not (why := await unproven_reason(cluster, api, prefix, timeout=timeout)):
+                if not (
+                    why := await why_not_proven_own_etcd(cluster, api, prefix, timeout=timeout)
+                ):
                     old = await old_servers(api)
                     # The facts come from a sample, which may have missed the frames.
                     if old and not framed:
@@ -89,13 +91,15 @@ async def _check_readable(
     api: KubeApi, cluster: ClusterClient, prefix: str, framed: dict[str, bool], old: list[str]
 ) -> Condition | None:
     """Return the condition that says whether the `old` API servers can read the `framed` resources."""
-    from etcdmaint.kube.api_servers.gateway_routes import Routes
+    from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
     from etcdmaint.rollout.servers.readers import probe_routes, readable_condition
     from etcdmaint.rollout.servers.routes import RouteChecker
 
     # No gateway helps with a frame inside the encryption.
     encrypted_routes = {
-        name: Routes(direct=tuple(old)) for name, encrypted in framed.items() if encrypted
+        name: GatewayRoutes(bypassing_addresses=tuple(old))
+        for name, encrypted in framed.items()
+        if encrypted
     }
     checker = RouteChecker(api, SystemClock(), prefix, 0)
     return readable_condition(
@@ -107,10 +111,10 @@ async def _missed_by_sample(
     api: KubeApi, address: str, cluster: ClusterClient, keyspace: Keyspace
 ) -> dict[str, bool]:
     """Return the resources that have a frame, among those that this API server has failed to decode."""
-    server = api.at(address)
+    server = api.for_server(address)
     framed = {}
     try:
-        metrics = await server.text("/metrics")
+        metrics = await server.get_text("/metrics")
     finally:
         await server.close()
     for group, resource in _DECODE_ERRORS.findall(metrics):

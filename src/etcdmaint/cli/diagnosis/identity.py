@@ -64,7 +64,7 @@ def _plan_depends_on_identity(facts: Facts) -> bool:
 
 
 async def _read_identity(connection: ConnectionOptions, keyspace: Keyspace) -> ClusterIdentity:
-    from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
+    from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 
     # With --statefulset, the login has taken place already.
     kubernetes = connection.kubernetes if connection.pods else connection.named_kubernetes
@@ -73,7 +73,7 @@ async def _read_identity(connection: ConnectionOptions, keyspace: Keyspace) -> C
     prefix = keyspace.root.decode("utf-8", "replace")
     timeout = connection.command_timeout
     async with asyncio.timeout(timeout), await connection.open() as etcd, kubernetes.api() as api:
-        return identity_of(await unproven_reason(etcd, api, prefix, timeout=timeout))
+        return identity_of(await why_not_proven_own_etcd(etcd, api, prefix, timeout=timeout))
 
 
 def _default_without_login() -> Kubernetes | None:

@@ -154,7 +154,7 @@ class CrashLoop:
         pod_states = await self._restarting(unready=True)
         # Back-offs drift apart, so the wait can be long. NOSPACE fails the probes of all Pods.
         if len(pod_states) == len(self.pods.statefulset.pods) and any(
-            pod_state.backs_off for pod_state in pod_states.values()
+            pod_state.is_in_restart_backoff for pod_state in pod_states.values()
         ):
             self.advise_of_restarts()
         if answers or not pod_states:
@@ -181,7 +181,9 @@ class CrashLoop:
         except EtcdError as error:
             self._last_error = str(error)
             # If the port-forward to every Pod fails, waiting for etcd does not help.
-            has_no_tunnel = len(self.pods.tunnels.broken) == len(self.pods.statefulset.pods)
+            has_no_tunnel = len(self.pods.tunnels.pods_with_broken_tunnel) == len(
+                self.pods.statefulset.pods
+            )
             return has_no_tunnel or isinstance(error, TLSFailed) or not error.retryable
         return True
 

@@ -93,7 +93,9 @@ def _images_of_milvus(pod: EtcdPod) -> set[str]:
     statuses = nested_mapping(pod.obj, "status").get("containerStatuses") or ()
     spec_and_status = (each for each in (container, *statuses) if each["name"] == container["name"])
     images = {each["image"] for each in spec_and_status if each.get("image")}
-    is_image_script = command == [_PRESTOP_SCRIPT] and not pod.mounted(_PRESTOP_SCRIPT)[0]
+    is_image_script = (
+        command == [_PRESTOP_SCRIPT] and not pod.volume_and_subpath(_PRESTOP_SCRIPT)[0]
+    )
     # A runtime may report an image by its ID.
     named = {each for each in images if not each.startswith("sha256:")}
     return (
@@ -106,7 +108,7 @@ def _risks(pods: EtcdInPods, down: Collection[str]) -> Iterator[str]:
     statefulset = pods.statefulset
     for pod in statefulset.pods:
         wal_dir = pod.settings.get("wal-dir")
-        volumes = [data_volume(pod), *([pod.mounted(wal_dir)[0]] if wal_dir else [])]
+        volumes = [data_volume(pod), *([pod.volume_and_subpath(wal_dir)[0]] if wal_dir else [])]
         if not all("persistentVolumeClaim" in each for each in volumes):
             yield "etcd's files are not known to be on a claim, so a new Pod may start empty"
         # Bitnami's script restores if the other members are not healthy, and a full one is not.
@@ -119,7 +121,7 @@ def _risks(pods: EtcdInPods, down: Collection[str]) -> Iterator[str]:
         if (
             down
             or nested_mapping(pod.obj, "status").get("phase") != "Running"
-            or pods.tunnels.broken
+            or pods.tunnels.pods_with_broken_tunnel
         ):
             yield "a Pod is down or out of reach, and may hold up the others"
         if (

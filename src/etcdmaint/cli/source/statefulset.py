@@ -32,14 +32,14 @@ from etcdmaint.health.control_plane.probes import Probes
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.pods.credentials import (
     Credential,
-    Credentials,
-    certified_names,
+    PodCredentials,
     name_to_verify,
+    server_certificate_names,
 )
 from etcdmaint.kube.pods.host import HostsOfMembers, host_of
 from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube.pods.reader import NamespaceReader
-from etcdmaint.kube.pods.state import PodState, probes_of, uptime_when_full
+from etcdmaint.kube.pods.state import PodState, probes_of, uptime_seconds_under_nospace
 from etcdmaint.kube.pods.statefulset import StatefulSet, read_statefulset
 from etcdmaint.kube.pods.tunnels import PodTunnels
 from etcdmaint.kube.pods.volume import data_volume, volume_size
@@ -54,7 +54,7 @@ class EtcdInPods:
 
     statefulset: StatefulSet
     tunnels: PodTunnels
-    credentials: Credentials
+    credentials: PodCredentials
     certificate_names: Mapping[str, Sequence[str]]
 
     @property
@@ -70,7 +70,7 @@ class EtcdInPods:
     @property
     def uptime_when_full(self) -> float | None:
         """The seconds for which a full etcd runs, if a probe may restart it."""
-        uptimes = (uptime_when_full(pod.obj) for pod in self.statefulset.pods)
+        uptimes = (uptime_seconds_under_nospace(pod.obj) for pod in self.statefulset.pods)
         return min(filter(None, uptimes), default=None)
 
     @property
@@ -89,13 +89,17 @@ class EtcdInPods:
 
     async def stopped_by_probes(self) -> dict[str, str]:
         """Return the state of each Pod that a probe may have stopped, or {} if the others are a majority."""
-        # Skip the Pods whose node cannot be reached. `backs_off` below means that the container has ended, and
+        # Skip the Pods whose node cannot be reached. `is_in_restart_backoff` below means that the container has ended, and
         # waits for its restart.
-        states = await self.restarting(self.tunnels.broken) if self.uptime_when_full else {}
+        states = (
+            await self.restarting(self.tunnels.pods_with_broken_tunnel)
+            if self.uptime_when_full
+            else {}
+        )
         stopped = {
             name: state.text
             for name, state in states.items()
-            if state.backs_off and not state.out_of_memory
+            if state.is_in_restart_backoff and not state.out_of_memory
         }
         return stopped if 2 * len(stopped) >= len(self.statefulset.pods) else {}
 
@@ -140,7 +144,7 @@ class EtcdInPods:
         password = self.credentials.password
         if isinstance(error, errors.AuthenticationFailed) and password:
             return f"The password is from {password.source}. Give another with --user"
-        pair = self.credentials.pair
+        pair = self.credentials.client_cert_and_key
         template = "Name a Secret with {} in --client-secret"
         if pair and pair[0].source == "--cert":
             template = "Give {} with --cert and --key"
@@ -155,7 +159,7 @@ class EtcdInPods:
         )
 
 
-def given_credentials(flags: Mapping[str, Any]) -> Credentials:
+def given_credentials(flags: Mapping[str, Any]) -> PodCredentials:
     """Read the files and the password that flags name. Raises InvalidInput."""
 
     def file(name: str) -> Credential:
@@ -163,16 +167,16 @@ def given_credentials(flags: Mapping[str, Any]) -> Credentials:
 
     require_pair(flags.get("cert"), flags.get("key"))
     login = read_login(flags.get("user"), flags.get("password"))
-    return Credentials(
+    return PodCredentials(
         ca=file("cacert") if "cacert" in flags else None,
-        pair=(file("cert"), file("key")) if "cert" in flags else None,
+        client_cert_and_key=(file("cert"), file("key")) if "cert" in flags else None,
         password=Credential("--user", login.password.encode()) if login else None,
         user=login.user if login else "root",
     )
 
 
 async def open_statefulset(
-    name: ObjectName, kubernetes: Kubernetes, credentials: Credentials, client_secret: str | None
+    name: ObjectName, kubernetes: Kubernetes, credentials: PodCredentials, client_secret: str | None
 ) -> tuple[Target, EtcdInPods]:
     """Read the StatefulSet, and start tunnels that end with the command. Raises EtcdmaintError."""
     api_access = await kubernetes.access()
@@ -182,14 +186,16 @@ async def open_statefulset(
         statefulset = await read_statefulset(reader, name.name)
         # Prefer a Pod that exists: the StatefulSet's template may be newer than the Pods that run.
         pod = min(statefulset.pods, key=lambda each: "status" not in each.obj)
-        for why in dict.fromkeys(pod.unread):
+        for why in dict.fromkeys(pod.unread_settings_reasons):
             print_note(f"warning: not all settings of Pod {pod.name} are read: {why}")
-        if (listener := pod.listener) is None:
+        if (listener := pod.forwardable_endpoint) is None:
             raise click.ClickException(
                 f"etcd does not listen on the loopback address of Pod {pod.name}, and only that can be "
                 "forwarded. Add 127.0.0.1 to its --listen-client-urls"
             )
-        secure = bool(listener.secure or credentials.ca or credentials.pair or client_secret)
+        secure = bool(
+            listener.secure or credentials.ca or credentials.client_cert_and_key or client_secret
+        )
         try:
             # Both calls also store what they find in `credentials`, from which `_sources` later names its
             # origin.
@@ -200,7 +206,8 @@ async def open_statefulset(
             instead = " instead of --client-secret" if client_secret else ""
             raise click.ClickException(f"{error}. Without it, give {flags}{instead}") from None
         names_by_pod = {
-            p.name: await certified_names(reader, p) if tls else [] for p in statefulset.pods
+            p.name: await server_certificate_names(reader, p) if tls else []
+            for p in statefulset.pods
         }
         volumes = {p.name: await _volume(reader, p, statefulset) for p in statefulset.pods}
     now = datetime.now(UTC)
@@ -267,7 +274,7 @@ def _sources(
     """Yield the sentences that say which StatefulSet is used, and where each setting is from."""
     yield f"forwarding to StatefulSet {pods.statefulset} through {server}"
     given = pods.credentials
-    certificate = given.pair[0] if given.pair else None
+    certificate = given.client_cert_and_key[0] if given.client_cert_and_key else None
     used = {"CA": given.ca, "Client certificate": certificate, "Password": given.password}
     yield from (f"{what}: from {each.source}" for what, each in used.items() if each)
     yield f"Volume size: {format_size(size) if size else 'unknown'} ({size_source})"
@@ -282,12 +289,12 @@ def _volume_warnings(pod: EtcdPod, size: int | None) -> Iterator[str]:
     """Yield warnings of a data volume that is not persistent, or no larger than the quota."""
     if "emptyDir" in data_volume(pod):
         yield "etcd's data is on an emptyDir. A Pod that is deleted or replaced loses it"
-    # The quota is known only if it is a plain number and no setting is `unread`. 0 means etcd's default.
+    # The quota is known only if it is a plain number and no setting is `unread_settings_reasons`. 0 means etcd's default.
     stated = pod.settings.get("quota-backend-bytes", "0")
     if (
         size
         and stated.isdecimal()
-        and not pod.unread
+        and not pod.unread_settings_reasons
         and size <= (quota := int(stated) or _DEFAULT_QUOTA)
     ):
         yield (

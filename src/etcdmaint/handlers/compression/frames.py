@@ -11,8 +11,8 @@ in etcd, because their own metrics are served on loopback only.
 
 Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and `keys.marked_resources` the
 resources with markers. A resource's *routes* say which API servers read it through a gateway, and which read it
-`direct`. Their `doubt` says what that check cannot rule out: an API server that was not asked, or flags that
-kubeadm would drop. A resource is not `served` if the API server lacks it, as after its CRD was deleted.
+`bypassing_addresses`. Their `unverified_reason` says what that check cannot rule out: an API server that was not asked, or flags that
+kubeadm would drop. A resource is not `is_resource_served` if the API server lacks it, as after its CRD was deleted.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room.fit import keeps_headroom
-from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
+from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 from etcdmaint.kube.client import Json, NotFound
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
@@ -170,7 +170,7 @@ class FrameController(Controller[FrameState]):
             state.keys = keys
             return {}
         state.used = True
-        if await unproven_reason(cluster, self._deps.api, prefix, timeout=timeout):
+        if await why_not_proven_own_etcd(cluster, self._deps.api, prefix, timeout=timeout):
             # This may be another cluster's etcd, whose API servers cannot be checked from here.
             state.keys = None
             return {}
@@ -310,19 +310,19 @@ class FrameController(Controller[FrameState]):
                 self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
             )
         routes = await probe_routes(state.checker, cluster, sorted(names))
-        direct = {address for each in routes.values() for address in each.direct}
+        direct = {address for each in routes.values() for address in each.bypassing_addresses}
         old = await old_servers(self._deps.api, direct) if direct else ()
         # `reads_now`: each API server was seen to use a gateway, or is not `old` (before 1.38) and needs none.
-        # `stays_readable`: no served resource has a `doubt` either.
+        # `stays_readable`: no served resource has a `unverified_reason` either.
         reads_now = readable_condition(routes, old) is None
         stays_readable = reads_now and not any(
-            each.served and each.doubt for each in routes.values()
+            each.is_resource_served and each.unverified_reason for each in routes.values()
         )
         if not (stays_readable or await self._api_servers_read_frames()):
             # Alerts match this status and reason, so they are also used if an API server is merely unproven.
-            # A `doubt` can advise giving kubeadm the flags of the API servers' manifests. Unless `reads_now`,
+            # A `unverified_reason` can advise giving kubeadm the flags of the API servers' manifests. Unless `reads_now`,
             # those flags may be wrong, so show the faults instead.
-            doubts = (each.doubt for each in routes.values() if each.doubt)
+            doubts = (each.unverified_reason for each in routes.values() if each.unverified_reason)
             faults = dict.fromkeys(doubts if reads_now else faults_of(routes.values()))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"
             return {"Readable": Condition(False, "NotThroughGateways", message)}

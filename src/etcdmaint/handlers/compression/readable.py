@@ -17,7 +17,7 @@ from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.reconcile.advice import WATCH_ALL
 from etcdmaint.rollout.reconcile.frames_left import given_to_api_servers, has_old_server
@@ -50,7 +50,7 @@ class ReadableCheck:
         self._evidence: object = None
 
     async def observe(
-        self, seen: Observation, cluster: ClusterClient, checked: Mapping[str, Routes]
+        self, seen: Observation, cluster: ClusterClient, checked: Mapping[str, GatewayRoutes]
     ) -> Observation:
         """Return the observation `seen` with the resources that have frames, and with the condition Readable.
 
@@ -63,7 +63,7 @@ class ReadableCheck:
             self._evidence = evidence
             self._next_search_at = {}
         routes = {stored_name(name): each for name, each in checked.items()}
-        names = [n for n in seen.may_have_frames if n not in routes or routes[n].bypassed]
+        names = [n for n in seen.may_have_frames if n not in routes or routes[n].is_bypassed]
         try:
             with_frames = [name for name in names if await self._finds(cluster, name, is_frame)]
             seen = replace(
@@ -82,7 +82,7 @@ class ReadableCheck:
             return replace(seen, readable=Condition(None, error.reason, message))
 
     async def _judge(
-        self, facts: Observation, cluster: ClusterClient, bypassed: dict[str, Routes]
+        self, facts: Observation, cluster: ClusterClient, bypassed: dict[str, GatewayRoutes]
     ) -> Condition | None:
         """Check the routes of the resources with frames, and return a condition if there is a problem."""
         # An operator that watches single namespaces may not check the API servers.

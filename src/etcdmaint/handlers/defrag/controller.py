@@ -119,7 +119,7 @@ class DefragController(Controller[SharedObject]):
             deps = self._deps
             finished = phase_of(tracked.obj).is_terminal
             # A restarted watch lists every finished run again, and old runs need no second warning.
-            recent = not finished or deps.api.age(tracked.obj) < deps.timing.deadline_floor
+            recent = not finished or deps.api.age_seconds(tracked.obj) < deps.timing.deadline_floor
             if (recent and tracked.note_writer(obj, deps.events)) or (
                 finished and tracked.deferral
             ):
@@ -277,7 +277,7 @@ class DefragController(Controller[SharedObject]):
             allow_unsafe_version=defrag.allow_unsafe_version,
             created=defrag.created.isoformat(),
             cluster_ref=f"{tracked.ref.namespace}/{cluster.kind}/{cluster.name}",
-            age_seconds=operator.api.age(tracked.obj),
+            age_seconds=operator.api.age_seconds(tracked.obj),
             unattended=True,
             # A policy's run waits while the writes during a defragmentation may fill etcd.
             waits_for_room=bool(controller_of(tracked.obj)),
@@ -319,7 +319,7 @@ class DefragController(Controller[SharedObject]):
         except ClusterNotFound:
             return {}
         except (ClusterNotReady, CredentialsUnavailable):
-            if self._deps.api.age(tracked.obj) < self._deps.timing.deadline_floor:
+            if self._deps.api.age_seconds(tracked.obj) < self._deps.timing.deadline_floor:
                 raise
             return {}
         return {name: member_id for member_id, name in names.items()}

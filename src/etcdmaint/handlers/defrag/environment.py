@@ -35,9 +35,9 @@ from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.other_controller import status_writer
 from etcdmaint.handlers.runtime.run_status import phase_of, write_state
 from etcdmaint.health.control_plane.probes import Probes, pod_probes
-from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, read_exactly
+from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, read_checking_uid
 from etcdmaint.kube.resources import PODS, ObjectRef
-from etcdmaint.kube.targets.cozystack import paused_by
+from etcdmaint.kube.targets.cozystack import pause_message
 from etcdmaint.kube.targets.probes import read_member_probes
 
 log = logging.getLogger(__name__)
@@ -97,7 +97,7 @@ class DefragEnvironment:
                 raise
             message = f"this operator lacks a right: {error}"
             raise ClusterNotReady("Forbidden", message) from None
-        paused = paused_by("this EtcdDefrag", obj) or target.pause_message
+        paused = pause_message("this EtcdDefrag", obj) or target.pause_message
         return replace(
             target, pause_message=paused, setting_names=fields_of_run(obj, target.setting_names)
         )
@@ -159,7 +159,7 @@ async def member_probes(
             cluster,
             member,
             namespace=namespace,
-            watched=deps.namespaces,
+            watched_namespaces=deps.namespaces,
             timeout=deps.timing.rpc_timeout,
         )
     except (NotFound, Forbidden) as error:
@@ -220,7 +220,7 @@ async def _check_policy(deps: Dependencies, run: Json) -> None:
             continue
         ref = ObjectRef(DEFRAG_POLICIES, run["metadata"]["namespace"], owner["name"], owner["uid"])
         try:
-            policy = await read_exactly(deps.api, ref)
+            policy = await read_checking_uid(deps.api, ref)
         except NotFound:
             return  # the garbage collector deletes the run, or orphans it
         paused = is_paused(policy["metadata"].get("annotations"))
@@ -232,7 +232,7 @@ async def _check_policy(deps: Dependencies, run: Json) -> None:
 async def _read(deps: Dependencies, ref: ObjectRef) -> Json:
     """Read the EtcdDefrag. Raise RunGone if it is gone, or is left to another controller."""
     try:
-        obj = await read_exactly(deps.api, ref)
+        obj = await read_checking_uid(deps.api, ref)
     except NotFound as gone:
         raise RunGone(str(gone)) from None
     _require_ours(deps, obj)

@@ -64,7 +64,7 @@ from etcdmaint.kube.client import (
     NotFound,
     Rejected,
     Unavailable,
-    read_exactly,
+    read_checking_uid,
 )
 from etcdmaint.kube.finalizer import has_finalizer
 from etcdmaint.kube.resources import ObjectRef
@@ -554,7 +554,7 @@ class PolicyController(Controller[PolicyState]):
         """Create the run, unless the policy has changed. After a KubeError, the caller must try again."""
         self._claims[state.ref.uid] = self._cluster_of(state.obj)
         # Read the policy anew. The watch may have dropped fields of the newer CRD, above all `dryRun`.
-        current = await read_exactly(self._deps.api, state.ref)
+        current = await read_checking_uid(self._deps.api, state.ref)
         cluster = await self._deps.resolver.resolve(current)
         if (
             _run_settings(EtcdDefragPolicy.parse(current)) != _run_settings(policy)

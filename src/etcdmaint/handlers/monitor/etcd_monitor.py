@@ -128,7 +128,7 @@ class EtcdMonitor:
                 await self._connection.client.check_seeds()
             # Quota protection's first step needs the sizes. Later, only the measurements read them again.
             if self.target and isinstance(self.target.hosts, PodHosts) and not urgent:
-                await self.target.hosts.read_new(self._connection.client.members)
+                await self.target.hosts.read_if_members_changed(self._connection.client.members)
         except KubeError:
             raise
         except EtcdmaintError as error:

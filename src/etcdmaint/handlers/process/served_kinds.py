@@ -89,7 +89,7 @@ class ServedKinds:
 
     async def _plurals(self, api_version: str) -> set[str]:
         try:
-            discovery = await self._api.document(f"/apis/{api_version}")
+            discovery = await self._api.get_json(f"/apis/{api_version}")
         except NotFound:
             return set()
         return {each["name"] for each in discovery.get("resources") or ()}

@@ -90,7 +90,7 @@ class WatchGuard:
         """Return whether the API server has not reached the watch's revision, or is unavailable."""
         path = watch.url.path.removeprefix(self._prefix)
         try:
-            page = await self._api.document(f"{path}?limit=1")
+            page = await self._api.get_json(f"{path}?limit=1")
         except KubeError as error:
             return isinstance(error, Unavailable)
         watch_revision = watch.url.query.get("resourceVersion", "")

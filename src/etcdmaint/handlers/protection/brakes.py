@@ -32,7 +32,7 @@ from etcdmaint.diagnosis.remedies.brake import has_brake_policy
 from etcdmaint.errors import KubeError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.kube.client import Json, read_exactly
+from etcdmaint.kube.client import Json, read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability.protection import mark_brake
 from etcdmaint.protection.brakes import braking
@@ -130,7 +130,7 @@ class AutomaticBrakes:
         )
         # Try three times, because the status may be written between the two reads.
         for _ in range(3):
-            self._obj = await read_exactly(self._deps.api, ref)
+            self._obj = await read_checking_uid(self._deps.api, ref)
             stored = (await member.range(key, keys_only=True)).kvs
             if (
                 not stored

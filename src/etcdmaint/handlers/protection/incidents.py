@@ -17,7 +17,7 @@ from etcdmaint.api.protection import Incident
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import KubeError
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.kube.client import read_exactly
+from etcdmaint.kube.client import read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.protection.incidents import describe, news_in, with_incident
 
@@ -80,7 +80,7 @@ class IncidentWriter:
         self, incidents: tuple[Incident, ...]
     ) -> tuple[tuple[Incident, ...], tuple[Incident, ...]]:
         """Merge the incidents into the status, and return its incidents from before and after."""
-        obj = await read_exactly(self._deps.api, self._ref)
+        obj = await read_checking_uid(self._deps.api, self._ref)
         before = EtcdConnectionStatus.from_object(obj).incidents
         after = reduce(partial(with_incident, now=self._deps.clock.now()), incidents, before)
         if after != before:

@@ -40,7 +40,7 @@ from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
-from etcdmaint.kube.targets.cozystack import paused_by, stated_memory
+from etcdmaint.kube.targets.cozystack import memory_size_annotation, pause_message
 from etcdmaint.observability import metrics
 from etcdmaint.observability.observers import RescueCounter
 from etcdmaint.observability.protection import show_last_rescue, show_protection, show_sizes
@@ -290,7 +290,9 @@ class ProtectionController(Controller[ProtectedCluster]):
             tracked.protector.unreachable(Condition(False, etcd.error.reason, str(etcd.error)))
             return self._intervals.retry, tracked.protector.condition
         # The target is read again for a new generation, but a pause annotation makes none. So add it here.
-        etcd.target = replace(etcd.target, pause_message=paused_by(self.resource.kind, tracked.obj))
+        etcd.target = replace(
+            etcd.target, pause_message=pause_message(self.resource.kind, tracked.obj)
+        )
         pause = await tracked.protector.step(cluster, etcd.target, allowed)
         answering = len(tracked.protector.sampler.sizes)
         # Reading the object again can take long. So wait for a long pause, which means that the quota is far.
@@ -374,7 +376,7 @@ class ClusterProtection(ProtectionController):
     def on_update(self, obj: Json) -> ProtectedCluster:
         """Also have the target read again if the stated memory has changed, which makes no generation."""
         tracked = self._tracked.get(obj["metadata"]["uid"])
-        if tracked and stated_memory(tracked.obj) != stated_memory(obj):
+        if tracked and memory_size_annotation(tracked.obj) != memory_size_annotation(obj):
             tracked.etcd.distrust()
         return super().on_update(obj)
 

@@ -24,7 +24,7 @@ from etcdmaint.storage.kube_system import stored_uid
 _NAME = "kube-system"
 
 
-async def unproven_reason(
+async def why_not_proven_own_etcd(
     cluster: ClusterClient, api: KubeApi, prefix: str, *, timeout: float
 ) -> str:
     """Return why the etcd is not proven to be this API server's own, or "" if it is.

@@ -20,9 +20,9 @@ from etcdmaint.compression.gateway_policy import PROBE_OBJECT_NAME
 from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.errors import KubeError
 from etcdmaint.kube.api_servers.known_servers import (
-    KnownServers,
+    KnownApiServers,
 )
-from etcdmaint.kube.api_servers.refused_probe import refusal_of
+from etcdmaint.kube.api_servers.refused_probe import refused_probe_message
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 
 _COUNT_TIMEOUT_SECONDS: Final = 3.0
@@ -33,29 +33,29 @@ _PROBES_PER_SERVER: Final = 8
 _FIRST_MINOR_WITH_CACHED_GET: Final = 38
 _AT_FIRST_REVISION: Final = f"fieldSelector=metadata.name%3D{PROBE_OBJECT_NAME}&resourceVersion=1&resourceVersionMatch=Exact"
 
-Probes = Callable[[str], Awaitable[int]]
+ProbeCounter = Callable[[str], Awaitable[int]]
 """How many requests for a key all gateways have counted."""
 
 
 @dataclass(frozen=True, slots=True)
-class Routes:
+class GatewayRoutes:
     """How many API servers exist, and how many of them read a resource through a gateway.
 
-    `fault` says why not all of them do, or is "". `bypassed` means that one has answered without a gateway
-    seeing it, as opposed to being absent. `served` is false if the API server does not serve the resource, as
+    `fault` says why not all of them do, or is "". `is_bypassed` means that one has answered without a gateway
+    seeing it, as opposed to being absent. `is_resource_served` is false if the API server does not serve the resource, as
     after its CRD was deleted.
     """
 
     api_servers: int = 0
     through_gateways: int = 0
     fault: str = ""
-    bypassed: bool = False
-    served: bool = True
-    direct: tuple[str, ...] = field(default=(), compare=False)
+    is_bypassed: bool = False
+    is_resource_served: bool = True
+    bypassing_addresses: tuple[str, ...] = field(default=(), compare=False)
     """The addresses of those that have bypassed the gateways."""
-    doubt: str = field(default="", compare=False)
+    unverified_reason: str = field(default="", compare=False)
     """What the answers cannot rule out: one that was not asked, or flags that kubeadm would drop."""
-    erring: bool = field(default=False, compare=False)
+    probe_got_error_response: bool = field(default=False, compare=False)
     """One is up, and has answered the probe with an error. It may serve others without a gateway."""
 
 
@@ -64,32 +64,37 @@ async def check_routes(
     group: str,
     plural: str,
     prefix: bytes,
-    probes: Probes,
-    known: KnownServers,
-) -> Routes:
+    probes: ProbeCounter,
+    known: KnownApiServers,
+) -> GatewayRoutes:
     """Send gateway probes for one resource, whose keys begin with `prefix`, to every `known` API server.
 
     Raises KubeError, and whatever `probes` raises.
 
     Each API server ends in one of four ways: the gateways have counted all its probes (`passed`), they have
-    counted fewer (`direct`), it has forbidden the probe (`refusing`), or the request has failed otherwise.
+    counted fewer (`bypassing_addresses`), it has forbidden the probe (`refusing`), or the request has failed otherwise.
     """
     # Where none is published, there is the one that this client knows.
     addresses = known.addresses or ("",)
     resource = await served_resource(api, group, plural)
     name = resource_display_name(group, plural)
     if resource is None:
-        return Routes(known.count, 0, f"the API server serves no {name}", served=False)
+        return GatewayRoutes(
+            known.count, 0, f"the API server serves no {name}", is_resource_served=False
+        )
     passed = 0
     faults = []
     direct = []
     refusing = []
     erring = False
     for address in addresses:
-        server = api.at(address)
+        server = api.for_server(address)
         label = f"API server {address}".rstrip()
         try:
-            if await probes_seen(server, resource, prefix.decode(), probes) >= _PROBES_PER_SERVER:
+            if (
+                await send_and_count_probes(server, resource, prefix.decode(), probes)
+                >= _PROBES_PER_SERVER
+            ):
                 passed += 1
             else:
                 direct.append(address)
@@ -110,21 +115,23 @@ async def check_routes(
         # the roles yet.
         faults += (f"{each} refuses the probe" for each in refusing)
     elif refusing:
-        faults.append(refusal_of(name))
-    # `known.missing` says why an API server may be down or unknown, and so was not probed.
-    fault = "; ".join(filter(None, [*faults, known.missing]))
-    return Routes(
+        faults.append(refused_probe_message(name))
+    # `known.incomplete_reason` says why an API server may be down or unknown, and so was not probed.
+    fault = "; ".join(filter(None, [*faults, known.incomplete_reason]))
+    return GatewayRoutes(
         known.count,
         passed,
         fault,
         bool(direct),
-        direct=tuple(direct),
-        doubt=known.missing,
-        erring=erring,
+        bypassing_addresses=tuple(direct),
+        unverified_reason=known.incomplete_reason,
+        probe_got_error_response=erring,
     )
 
 
-async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: Probes) -> int:
+async def send_and_count_probes(
+    server: KubeApi, resource: Resource, prefix: str, probes: ProbeCounter
+) -> int:
     """Send several gateway probes to one API server, and return how many of them the gateways count.
 
     One probe is not enough, because an API server alternates between the addresses in --etcd-servers. The
@@ -144,7 +151,7 @@ async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: 
             if by_get:
                 await server.get(resource, namespace, PROBE_OBJECT_NAME)
             else:
-                await server.document(f"{resource.path(namespace)}?{_AT_FIRST_REVISION}")
+                await server.get_json(f"{resource.path(namespace)}?{_AT_FIRST_REVISION}")
         except KubeError as error:
             # Both are expected: the object does not exist, and revision 1 may be compacted.
             if not isinstance(error, NotFound) and error.status != HTTPStatus.GONE:
@@ -162,7 +169,7 @@ async def served_resource(api: KubeApi, group: str, plural: str) -> Resource | N
     versions = ["v1"]
     if group:
         try:
-            discovery = await api.document(f"/apis/{group}")
+            discovery = await api.get_json(f"/apis/{group}")
         except NotFound:
             return None
         versions = [
@@ -170,7 +177,7 @@ async def served_resource(api: KubeApi, group: str, plural: str) -> Resource | N
         ]
     for version in dict.fromkeys(versions):
         path = f"/apis/{group}/{version}" if group else f"/api/{version}"
-        for entry in (await api.document(path))["resources"]:
+        for entry in (await api.get_json(path))["resources"]:
             if entry["name"] == plural and "list" in entry["verbs"]:
                 kind = str(entry["kind"])
                 namespaced = bool(entry["namespaced"])

@@ -36,7 +36,7 @@ _NOT_RENEWED_AFTER: Final = timedelta(minutes=1)
 
 
 @dataclass(frozen=True, slots=True)
-class ServerPod:
+class ApiServerPod:
     """The Pod of an API server. `flags` is empty if they cannot be read."""
 
     name: str
@@ -53,10 +53,10 @@ class ServerPod:
 
 
 @dataclass(frozen=True, slots=True)
-class KnownServers:
-    """The `addresses` of the API servers that are up, the `hosts` with an identity Lease, and the Pods.
+class KnownApiServers:
+    """The `addresses` of the API servers that are up, the `hosts_with_lease` with an identity Lease, and the Pods.
 
-    `silent_leases` names the Leases that are no longer renewed. `pods_fault` says why the Pods are not known.
+    `unrenewed_leases` names the Leases that are no longer renewed. `pods_fault` says why the Pods are not known.
 
     `restart_marks` changes when an API server may have restarted with other flags. It combines three signs. The
     identity Lease gets a new holder, but only in releases that delete it at a shutdown. Each shutdown removes
@@ -64,34 +64,36 @@ class KnownServers:
     """
 
     addresses: tuple[str, ...]
-    hosts: tuple[str, ...]
-    pods: tuple[ServerPod, ...]
-    silent_leases: tuple[str, ...]
+    hosts_with_lease: tuple[str, ...]
+    pods: tuple[ApiServerPod, ...]
+    unrenewed_leases: tuple[str, ...]
     pods_fault: str = ""
     restart_marks: frozenset[str] = frozenset()
 
     @property
     def count(self) -> int:
         """The least number of API servers that exist, up or down."""
-        return max(len(self.hosts), len(self.pods), self._up_count + len(self._absent_pods))
+        return max(
+            len(self.hosts_with_lease), len(self.pods), self._up_count + len(self._absent_pods)
+        )
 
     @property
-    def missing(self) -> str:
+    def incomplete_reason(self) -> str:
         """Why an API server may be down or unknown, and what to delete if it is gone. "" if all are up."""
-        if not self.hosts:
+        if not self.hosts_with_lease:
             return "no API server has an identity Lease in kube-system, so nothing tells how many there are"
         # All known API servers are up. But if the Pods could not be listed, there may be more.
         if self.count == self._up_count:
             return self.pods_fault
-        names = self.hosts
+        names = self.hosts_with_lease
         to_delete = []
         if self._absent_pods or len(self.pods) > self._up_count:
             names = tuple(pod.name for pod in self.pods)
             to_delete.append(
                 f"its Node, which removes the Pod {format_list(self._absent_pods)}".strip()
             )
-        if len(self.hosts) > self._up_count:
-            to_delete.append(f"its identity Lease {format_list(self.silent_leases)}".strip())
+        if len(self.hosts_with_lease) > self._up_count:
+            to_delete.append(f"its identity Lease {format_list(self.unrenewed_leases)}".strip())
         up = format_part_of_whole(self._up_count, self.count, "API server", "is", "are")
         return (
             f"{up} up ({', '.join(sorted(names))}); if a host is gone for good, delete "
@@ -106,21 +108,21 @@ class KnownServers:
     @property
     def _absent_pods(self) -> list[str]:
         """The names of the API server Pods whose address is not published."""
-        published = hosts_at(self.addresses)
+        published = hosts_without_ports(self.addresses)
         if published.isdisjoint(pod.host for pod in self.pods):
             # No Pod's address is published, so another program publishes, perhaps that of a load balancer.
             return []
         return sorted(pod.name for pod in self.pods if pod.host and pod.host not in published)
 
 
-def hosts_at(addresses: Iterable[str]) -> set[str]:
-    """Return the addresses without their ports, in the form of `ServerPod.host`."""
+def hosts_without_ports(addresses: Iterable[str]) -> set[str]:
+    """Return the addresses without their ports, in the form of `ApiServerPod.host`."""
     return {address.rpartition(":")[0].strip("[]") for address in addresses if address}
 
 
 async def known_servers(
     api: KubeApi, *, needs_pods: bool = True, cached: bool = False
-) -> KnownServers:
+) -> KnownApiServers:
     """Read the API servers' addresses, identity Leases and Pods. Raises KubeError.
 
     With `cached`, the Pods' names come from the watch cache. The Pods may be stored compressed, in a form that
@@ -142,11 +144,11 @@ async def known_servers(
         *(str(each["metadata"].get("resourceVersion")) for each in slices),
         *map(repr, pods),
     )
-    return KnownServers(
+    return KnownApiServers(
         addresses=tuple(sorted({address for each in slices for address in _addresses_in(each)})),
-        hosts=tuple(map(_host_of, leases)),
+        hosts_with_lease=tuple(map(_host_of, leases)),
         pods=pods,
-        silent_leases=tuple(
+        unrenewed_leases=tuple(
             e["metadata"]["name"] for e in leases if _age(api, e) > _NOT_RENEWED_AFTER
         ),
         pods_fault=fault,
@@ -154,7 +156,7 @@ async def known_servers(
     )
 
 
-async def server_pods(api: KubeApi, *, cached: bool = False) -> tuple[ServerPod, ...]:
+async def server_pods(api: KubeApi, *, cached: bool = False) -> tuple[ApiServerPod, ...]:
     """Read the Pods of the API servers; if `cached`, those that the watch cache knows. Raises KubeError."""
     pods = []
     for listed in await _list(api, PODS, "kube-system", "component=kube-apiserver", cached=cached):
@@ -164,7 +166,7 @@ async def server_pods(api: KubeApi, *, cached: bool = False) -> tuple[ServerPod,
         except NotFound:
             continue
         flags = (program_flags(each, "kube-apiserver") for each in containers_of(pod))
-        pods.append(ServerPod(name, next(filter(None, flags), {})))
+        pods.append(ApiServerPod(name, next(filter(None, flags), {})))
     return tuple(pods)
 
 

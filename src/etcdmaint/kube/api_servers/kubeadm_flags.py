@@ -16,7 +16,7 @@ import yaml
 from etcdmaint import yaml_reader
 from etcdmaint.api.containers import flag_spans, parse_flags
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.kube.api_servers.known_servers import ServerPod, hosts_at
+from etcdmaint.kube.api_servers.known_servers import ApiServerPod, hosts_without_ports
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
 
@@ -37,7 +37,7 @@ class KubeadmSettings:
     flags: Mapping[str, str] = field(default_factory=dict)
     mount_paths: tuple[str, ...] = ()
     fault: str = ""
-    repeated: frozenset[str] = frozenset()
+    repeated_flags: frozenset[str] = frozenset()
     """The flags that are written with several values."""
 
 
@@ -48,12 +48,12 @@ async def read_kubeadm_settings(api: KubeApi) -> KubeadmSettings | None:
     except NotFound:
         return None
     try:
-        return settings_of(yaml_reader.load(config_map["data"]["ClusterConfiguration"]))
+        return parse_kubeadm_settings(yaml_reader.load(config_map["data"]["ClusterConfiguration"]))
     except (KeyError, TypeError, AttributeError, ValueError, yaml.YAMLError):
         return KubeadmSettings(fault=f"{KUBEADM_CONFIG} cannot be read")
 
 
-def settings_of(configuration: Mapping[str, Any]) -> KubeadmSettings:
+def parse_kubeadm_settings(configuration: Mapping[str, Any]) -> KubeadmSettings:
     """Return what a ClusterConfiguration gives the API servers."""
     api_server = configuration.get("apiServer") or {}
     etcd = configuration.get("etcd") or {}
@@ -70,7 +70,7 @@ def settings_of(configuration: Mapping[str, Any]) -> KubeadmSettings:
     return KubeadmSettings(
         parse_flags(words),
         tuple(str(volume["mountPath"]) for volume in api_server.get("extraVolumes") or ()),
-        repeated=frozenset(name for name in names if names.count(name) > 1),
+        repeated_flags=frozenset(name for name in names if names.count(name) > 1),
     )
 
 
@@ -81,8 +81,8 @@ def _extra_args(component: Mapping[str, Any]) -> list[tuple[str, str]]:
     return list(given.items())
 
 
-def changed_flags(
-    settings: KubeadmSettings, pods: Iterable[ServerPod], flags: Iterable[str]
+def describe_upgrade_flag_change(
+    settings: KubeadmSettings, pods: Iterable[ApiServerPod], flags: Iterable[str]
 ) -> str:
     """Say how the next upgrade changes these flags of any API server, and what to do; "" if it does not."""
     running = [pod.flags for pod in pods if pod.flags]
@@ -92,7 +92,7 @@ def changed_flags(
         values = {each.get(flag, "") for each in running}
         differing = sorted(now for now in values if _meaning(flag, now) != _meaning(flag, upgraded))
         # A repeated flag is harmless only if its values add up, in any order, to what the API servers run with.
-        if flag in settings.repeated and (
+        if flag in settings.repeated_flags and (
             differing or not running or _depends_on_order(flag, upgraded)
         ):
             return (
@@ -130,8 +130,8 @@ def _depends_on_order(flag: str, value: str) -> bool:
     return flag not in ETCD_FLAGS or len(_meaning(flag, value)) < len(set(value.split(",")))
 
 
-def find_dropped(
-    settings: KubeadmSettings | None, pods: Iterable[ServerPod], direct: Collection[str] = ()
+def why_upgrade_bypasses_gateways(
+    settings: KubeadmSettings | None, pods: Iterable[ApiServerPod], direct: Collection[str] = ()
 ) -> str:
     """Return why the next `kubeadm upgrade` may connect API servers to etcd without the gateways, or "".
 
@@ -141,5 +141,5 @@ def find_dropped(
     """
     if settings is None or settings.fault:
         return settings.fault if settings else ""
-    proven = (pod for pod in pods if pod.host not in hosts_at(direct))
-    return changed_flags(settings, proven, ETCD_FLAGS)
+    proven = (pod for pod in pods if pod.host not in hosts_without_ports(direct))
+    return describe_upgrade_flag_change(settings, proven, ETCD_FLAGS)

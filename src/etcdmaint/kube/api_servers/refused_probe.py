@@ -15,16 +15,16 @@ _GRANT: Final = "If you have set the chart's compression.probedResources, add th
 _END: Final = f"named {PROBE_OBJECT_NAME} is missing"
 
 
-def refusal_of(resource: str) -> str:
+def refused_probe_message(resource: str) -> str:
     """Name the missing right. It is the operator's, or that of whoever runs `diagnose`."""
     return f"the right to get and list {resource} {_END}"
 
 
-def has_refusal(faults: str) -> bool:
+def mentions_refused_probe(faults: str) -> bool:
     """Whether one of these faults is a refused probe."""
     return _END in faults
 
 
-def with_grant(reported: str) -> str:
+def add_probe_rights_advice(reported: str) -> str:
     """Add the next step to what the operator has reported, if its probe was refused."""
-    return f"{reported}. {_GRANT}" if has_refusal(reported) else reported
+    return f"{reported}. {_GRANT}" if mentions_refused_probe(reported) else reported

@@ -20,7 +20,7 @@ from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import KeyValue, RangeResult, prefix_end
 from etcdmaint.health.consistency import Comparison, Difference
 from etcdmaint.health.identity import ClusterIdentity, identity_of
-from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
+from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, LEASES, NAMESPACES, PODS
 
@@ -43,7 +43,7 @@ async def compare_cache(
 ) -> Comparison:
     """Compare some resources, if this is the API server's own etcd. Raises EtcdError and KubeError."""
     prefix = keyspace.root.decode("utf-8", "replace")
-    if why := await unproven_reason(cluster, api, prefix, timeout=timeout):
+    if why := await why_not_proven_own_etcd(cluster, api, prefix, timeout=timeout):
         unchecked = f"the kubeconfig is not proven to belong to this etcd: {why}"
         return Comparison(unchecked=unchecked, identity=identity_of(why))
     comparison = await _compare_all(cluster, api, keyspace, timeout)
@@ -98,7 +98,7 @@ async def _is_stored_here(
         if await _has_version(cluster, newest, served, timeout):
             return True
     path = f"{resource.path(location.namespace)}?{_PRESENT_OBJECT}{quote(location.name)}"
-    listed = (await api.document(path, _METADATA)).get("items")
+    listed = (await api.get_json(path, _METADATA)).get("items")
     return await _has_version(cluster, newest, listed[0], timeout) if listed else False
 
 
@@ -125,7 +125,7 @@ async def _compare_resource(
         return None
     namespace, selector = ("kube-system", _NO_OBJECT) if count > _MAX_OBJECTS else ("", "")
     path = f"{resource.path(namespace)}?resourceVersion=0{selector}"
-    cached = await api.document(path, _METADATA)
+    cached = await api.get_json(path, _METADATA)
     revision = int(cached["metadata"]["resourceVersion"])
     # Read afterwards and linearizably, etcd cannot be behind anything that has come from it.
     newest = (await _read(cluster, start, timeout=timeout)).header.revision

@@ -1,7 +1,7 @@
 """Finds the CA, a client certificate and root's password among what a Pod mounts. They stay in memory.
 
-Of an `EtcdPod`, `settings` has etcd's flags, `variables` the environment, and `origins` the Secret or ConfigMap
-key that a variable comes from. `key_at` returns the key that is mounted at a path.
+Of an `EtcdPod`, `settings` has etcd's flags, `variables` the environment, and `variable_sources` the Secret or ConfigMap
+key that a variable comes from. `key_mounted_at` returns the key that is mounted at a path.
 """
 
 from __future__ import annotations
@@ -43,24 +43,24 @@ class Credential:
 
 
 @dataclass(slots=True)
-class Credentials:
+class PodCredentials:
     """Collects the credentials for an etcd in a Pod: those from flags, completed from what the Pod mounts.
 
-    `pair` is the client certificate and its key. The methods raise CredentialsUnavailable and KubeError.
+    `client_cert_and_key` is the client certificate and its key. The methods raise CredentialsUnavailable and KubeError.
     """
 
     ca: Credential | None = None
-    pair: tuple[Credential, Credential] | None = None
+    client_cert_and_key: tuple[Credential, Credential] | None = None
     password: Credential | None = None
     user: str = "root"
 
     async def find_login(self, reader: NamespaceReader, pod: EtcdPod) -> Login | None:
         """Return the login, or None without a password. Unless one is set, read root's from the Pod."""
         if self.password is None:
-            ref = await pod.key_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
+            ref = await pod.key_mounted_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
             # In this order: the file that ETCD_ROOT_PASSWORD_FILE names, the key that ETCD_ROOT_PASSWORD comes
             # from, and that variable's literal value.
-            if ref := ref or pod.origins.get(_PASSWORD):
+            if ref := ref or pod.variable_sources.get(_PASSWORD):
                 if ref.optional and ref.key not in await reader.data(ref.resource, ref.name):
                     return None
                 self.password = Credential(ref, (await reader.value(ref)).rstrip(b"\r\n"))
@@ -83,15 +83,25 @@ class Credentials:
                 "Give etcd certificates of a CA, or use etcdctl with --insecure-skip-tls-verify"
             )
         if client_secret:
-            self.pair = await _named_pair(reader, client_secret)
-        elif not self.pair and (
+            self.client_cert_and_key = await _named_pair(reader, client_secret)
+        elif not self.client_cert_and_key and (
             pod.is_on("client-cert-auth") or pod.settings.get("trusted-ca-file")
         ):
-            self.pair = await _mounted_pair(reader, pod)
+            self.client_cert_and_key = await _mounted_pair(reader, pod)
         self.ca = self.ca or await _find_ca(reader, pod, client_secret)
         # `validate` names the faulty field. `parts` leads from that name to the credential, for its source.
-        parts = dict(zip(("ca", "certificate", "key"), (self.ca, *(self.pair or ())), strict=False))
-        certificate, key = (each.value for each in self.pair) if self.pair else (None, None)
+        parts = dict(
+            zip(
+                ("ca", "certificate", "key"),
+                (self.ca, *(self.client_cert_and_key or ())),
+                strict=False,
+            )
+        )
+        certificate, key = (
+            (each.value for each in self.client_cert_and_key)
+            if self.client_cert_and_key
+            else (None, None)
+        )
         tls = Tls(self.ca.value, certificate, key)
         try:
             tls.validate()
@@ -100,7 +110,7 @@ class Credentials:
         return tls
 
 
-async def certified_names(reader: NamespaceReader, pod: EtcdPod) -> list[str]:
+async def server_certificate_names(reader: NamespaceReader, pod: EtcdPod) -> list[str]:
     """Return the names in the server's certificate; none if it cannot be read."""
     chain = await _server_chain(reader, pod)
     names = _extension(chain[0], x509.SubjectAlternativeName) if chain else None
@@ -115,7 +125,7 @@ async def certified_names(reader: NamespaceReader, pod: EtcdPod) -> list[str]:
 def name_to_verify(host: str, certified: Sequence[str]) -> str:
     """Return a name that both gRPC and Python's ssl find in the certificate, if possible the host.
 
-    `certified` is the result of `certified_names`. Any label matches a wildcard, so `*.db.svc` gives
+    `certified` is the result of `server_certificate_names`. Any label matches a wildcard, so `*.db.svc` gives
     `etcd.db.svc`.
     """
     names = list(filter(_VERIFIABLE.fullmatch, certified)) or certified
@@ -141,7 +151,7 @@ async def _find_ca(reader: NamespaceReader, pod: EtcdPod, client_secret: str | N
         pod.variables.get("ETCDCTL_CACERT", ""),
         next_to_certificate,
     )
-    refs = [await pod.key_at(reader, path) for path in paths]
+    refs = [await pod.key_mounted_at(reader, path) for path in paths]
     refs += [KeyRef(SECRETS, client_secret, "ca.crt")] if client_secret else []
     issuers = {each.issuer for each in await _server_chain(reader, pod)}
     fault = f"Pod {pod.name} names no Secret or ConfigMap with the CA that signs etcd's certificate"
@@ -166,7 +176,7 @@ async def _mounted_pair(reader: NamespaceReader, pod: EtcdPod) -> tuple[Credenti
         [pod.variables.get(each, "") for each in ("ETCDCTL_CERT", "ETCDCTL_KEY")],
         [pod.settings.get(each, "") for each in ("cert-file", "key-file")],
     ):
-        certificate, key = [await pod.key_at(reader, path) for path in paths]
+        certificate, key = [await pod.key_mounted_at(reader, path) for path in paths]
         if certificate and key:
             if not (why := _why_no_client_certificate(pem := await reader.value(certificate))):
                 return Credential(certificate, pem), Credential(key, await reader.value(key))
@@ -202,7 +212,7 @@ def _why_no_client_certificate(pem: bytes) -> str:
 async def _server_chain(reader: NamespaceReader, pod: EtcdPod) -> list[x509.Certificate]:
     """Return the certificates in etcd's --cert-file, or [] if they cannot be read."""
     with suppress(Forbidden, CredentialsUnavailable):
-        if ref := await pod.key_at(reader, pod.settings.get("cert-file", "")):
+        if ref := await pod.key_mounted_at(reader, pod.settings.get("cert-file", "")):
             return _parse_certificates(await reader.value(ref))
     return []
 

@@ -41,7 +41,7 @@ def host_of(pod: EtcdPod, volume: int | None, now: datetime) -> Host:
     """Return what a Pod offers its member, given the bytes of its `volume`."""
     memory = _memory_limit(pod)
     if memory and is_in_memory(pod):
-        memory = memory_beside(memory, volume)
+        memory = memory_left_by_tmpfs(memory, volume)
     return Host(
         memory=HostCapacity(memory, SizeSource.POD, now) if memory else None,
         volume=HostCapacity(volume, SizeSource.POD, now) if volume else None,
@@ -49,7 +49,7 @@ def host_of(pod: EtcdPod, volume: int | None, now: datetime) -> Host:
     )
 
 
-def memory_beside(memory: int, tmpfs: int | None) -> int | None:
+def memory_left_by_tmpfs(memory: int, tmpfs: int | None) -> int | None:
     """Return what a tmpfs leaves of the memory, or None if it has no size. Nothing counts as one byte."""
     return max(1, memory - tmpfs) if tmpfs else None
 

@@ -43,16 +43,16 @@ def etcd_container(pod: Json) -> Json:
 class EtcdPod:
     """An etcd Pod, with the settings that its environment variables and flags give etcd.
 
-    `obj` is the Pod itself. `settings` is keyed by etcd's flag names, without the leading dashes. `origins`
-    gives the Secret or ConfigMap key that a variable comes from. `unread` has the reasons why settings may be
+    `obj` is the Pod itself. `settings` is keyed by etcd's flag names, without the leading dashes. `variable_sources`
+    gives the Secret or ConfigMap key that a variable comes from. `unread_settings_reasons` has the reasons why settings may be
     missing.
     """
 
     obj: Json
     variables: dict[str, str] = field(default_factory=dict)
-    origins: dict[str, KeyRef] = field(default_factory=dict)
+    variable_sources: dict[str, KeyRef] = field(default_factory=dict)
     settings: dict[str, str] = field(default_factory=dict)
-    unread: list[str] = field(default_factory=list)
+    unread_settings_reasons: list[str] = field(default_factory=list)
 
     @property
     def name(self) -> str:
@@ -66,7 +66,7 @@ class EtcdPod:
         return f"{self.name}.{service}.{self.obj['metadata']['namespace']}.svc" if service else ""
 
     @property
-    def listener(self) -> Endpoint | None:
+    def forwardable_endpoint(self) -> Endpoint | None:
         """Where etcd listens for a forwarded connection; None if not on the loopback address."""
         if urls := self.urls("listen-client-urls"):
             # Prefer a URL that listens on all addresses, and then one with TLS.
@@ -86,7 +86,7 @@ class EtcdPod:
         """Whether a switch is set."""
         return self.settings.get(setting, "false").lower() not in ("0", "f", "false")
 
-    def mounted(self, path: str) -> tuple[Json, str]:
+    def volume_and_subpath(self, path: str) -> tuple[Json, str]:
         """Return the volume that holds a path, and the path within it; empty if none does."""
         container = etcd_container(self.obj)
         file = PurePosixPath(
@@ -102,9 +102,9 @@ class EtcdPod:
         volumes = {each["name"]: each for each in self.obj["spec"].get("volumes") or ()}
         return volumes.get(mount["name"], {}), str(below / file.relative_to(mount["mountPath"]))
 
-    async def key_at(self, reader: NamespaceReader, path: str) -> KeyRef | None:
+    async def key_mounted_at(self, reader: NamespaceReader, path: str) -> KeyRef | None:
         """Return the key of a Secret or a ConfigMap that would be mounted at a path."""
-        volume, inner = self.mounted(path)
+        volume, inner = self.volume_and_subpath(path)
         refs = []
         for source in nested_mapping(volume, "projected").get("sources") or (volume,):
             for kind, resource in _SOURCES:
@@ -141,7 +141,7 @@ class EtcdPod:
                 # Only an entry of `env` has a name.
                 await (pod._add_env if "name" in entry else pod._add_env_from)(reader, entry)
             except Forbidden as error:
-                pod.unread.append(str(error))
+                pod.unread_settings_reasons.append(str(error))
         for name, value in pod.variables.items():
             if name.startswith("ETCD_") and value:
                 pod.settings[name.removeprefix("ETCD_").lower().replace("_", "-")] = value
@@ -150,7 +150,7 @@ class EtcdPod:
         pod.settings |= {flag[2:]: pod._expand(v, _SHELLS_VARIABLE) for flag, v in flags.items()}
         if pod.settings.get("config-file"):  # etcd then ignores all others
             pod.settings = {}
-            pod.unread.append("etcd has a configuration file")
+            pod.unread_settings_reasons.append("etcd has a configuration file")
         return pod
 
     async def _add_env_from(self, reader: NamespaceReader, entry: Json) -> None:
@@ -160,21 +160,23 @@ class EtcdPod:
                 for key, value in (await reader.data(resource, source)).items():
                     name = entry.get("prefix", "") + key
                     self.variables[name] = value.decode(errors="replace")
-                    self.origins[name] = KeyRef(resource, source, key)
+                    self.variable_sources[name] = KeyRef(resource, source, key)
 
     async def _add_env(self, reader: NamespaceReader, entry: Json) -> None:
         """Add the variable of one `env` entry, which replaces an earlier one of its name."""
         name = entry["name"]
         source = nested_mapping(entry, "valueFrom")
         value = None if source else self._expand(entry.get("value") or "")
-        self.origins.pop(name, None)
+        self.variable_sources.pop(name, None)
         self.variables.pop(name, None)
         # A value that is only `$(OTHER)` has the origin of that variable.
         alias = _KUBELETS_VARIABLE.fullmatch(entry.get("value") or "")
-        if alias and alias[1] in self.origins:
-            self.origins[name] = self.origins[alias[1]]
+        if alias and alias[1] in self.variable_sources:
+            self.variable_sources[name] = self.variable_sources[alias[1]]
         elif ref := source.get("secretKeyRef"):  # It is read only if it is needed.
-            self.origins[name] = KeyRef(SECRETS, ref["name"], ref["key"], bool(ref.get("optional")))
+            self.variable_sources[name] = KeyRef(
+                SECRETS, ref["name"], ref["key"], bool(ref.get("optional"))
+            )
         elif ref := source.get("configMapKeyRef"):
             value = (await reader.data(CONFIG_MAPS, ref["name"])).get(ref["key"], b"").decode()
         elif ref := source.get("fieldRef"):

@@ -49,7 +49,7 @@ class PortForward:
         self._listening = asyncio.Lock()
         self.opened_at = self.failed_at = -math.inf
         self.failure = ""
-        self.of_pod = False
+        self.failure_concerns_pod = False
         """Whether the failure concerns the Pod, and not the network path to its node."""
 
     async def listen(self) -> Path:
@@ -158,4 +158,4 @@ class PortForward:
     def _fail(self, text: str, *, of_pod: bool = False) -> None:
         self.failed_at = time.monotonic()
         self.failure = text
-        self.of_pod = of_pod
+        self.failure_concerns_pod = of_pod

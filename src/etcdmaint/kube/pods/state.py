@@ -30,7 +30,7 @@ class PodState:
     restarting: bool = False
     ready: bool | None = None
     """None unless it is known to run."""
-    backs_off: bool = False
+    is_in_restart_backoff: bool = False
     """The container has ended, and the kubelet will start it again."""
 
     @property
@@ -39,7 +39,7 @@ class PodState:
         return "OOMKilled" in self.text
 
 
-def state_of(pod: Json, now: datetime) -> PodState:
+def pod_state(pod: Json, now: datetime) -> PodState:
     """Describe a Pod; an empty one does not exist."""
     if not pod:
         return PodState("does not exist", stopped=True, restarting=True)
@@ -69,12 +69,16 @@ def state_of(pod: Json, now: datetime) -> PodState:
         text = f"is Running{'' if ready else ' and not Ready'}{exit_note}"
         return PodState(text, restarting=recent, ready=ready)
     if ended:
-        return PodState(f"has exited{exit_note}", stopped=True, restarting=True, backs_off=True)
+        return PodState(
+            f"has exited{exit_note}", stopped=True, restarting=True, is_in_restart_backoff=True
+        )
     reason = nested_mapping(container, "state", "waiting").get("reason")
     text = f"is in {reason}{exit_note}" if reason else f"is {status.get('phase', 'Pending')}"
     is_new = not reason and _age(pod["metadata"].get("creationTimestamp"), now) < _NEW
     starts = is_new or reason in _STARTING
-    return PodState(text, stopped=True, restarting=starts, backs_off=reason == "CrashLoopBackOff")
+    return PodState(
+        text, stopped=True, restarting=starts, is_in_restart_backoff=reason == "CrashLoopBackOff"
+    )
 
 
 def _age(time: object, now: datetime) -> timedelta:
@@ -86,7 +90,7 @@ def probes_of(pod: Json) -> Probes:
     return pod_probes({**pod, "spec": {"containers": [{**etcd_container(pod), "name": "etcd"}]}})
 
 
-def uptime_when_full(pod: Json) -> float | None:
+def uptime_seconds_under_nospace(pod: Json) -> float | None:
     """Return how many seconds etcd runs under NOSPACE before a probe may kill it, or else None.
 
     /health fails under NOSPACE, and so does `etcdctl endpoint health`, which an exec probe may run. The startup

@@ -24,7 +24,7 @@ from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import Forbidden, Json, KubeApi
 from etcdmaint.kube.pods.port_forward import PortForward
 from etcdmaint.kube.pods.reader import NamespaceReader
-from etcdmaint.kube.pods.state import PodState, state_of
+from etcdmaint.kube.pods.state import PodState, pod_state
 from etcdmaint.kube.pods.statefulset import StatefulSet
 from etcdmaint.kube.resources import PODS
 
@@ -98,13 +98,15 @@ class PodTunnels:
         self.delay = min(2 * (time.monotonic() - began), _API_SECONDS)
 
     @property
-    def broken(self) -> set[str]:
+    def pods_with_broken_tunnel(self) -> set[str]:
         """The Pods whose last tunnel has failed on the way to their node."""
         last = {name: self._forwards.get(each.target) for name, each in self.endpoints.items()}
         return {
             n
             for n, forward in last.items()
-            if forward and forward.failed_at > forward.opened_at and not forward.of_pod
+            if forward
+            and forward.failed_at > forward.opened_at
+            and not forward.failure_concerns_pod
         }
 
     def endpoints_of(self, member: Member, members: Sequence[Member]) -> list[Endpoint]:
@@ -141,13 +143,13 @@ class PodTunnels:
         if not failed and forward.opened_at >= since:
             return None
         why = forward.failure if failed else "no tunnel was opened in time"
-        of_pod = failed and forward.of_pod
+        of_pod = failed and forward.failure_concerns_pod
         if refused := of_pod and "connection refused" in why.lower():
             why = f"nothing listens on port {endpoint.port} of its loopback address"
         state = await self.state(endpoint.host)
         pod = f"Pod {endpoint.host} {state.text}"
         # The Pod's status may be old if its node cannot be reached. So trust it only if the tunnel's failure
-        # concerns the Pod itself (`of_pod`), and not the path to the node.
+        # concerns the Pod itself (`failure_concerns_pod`), and not the path to the node.
         if (of_pod and state.stopped) or (refused and not state.ready):
             fault = f"etcd {'is stopped' if state.stopped else 'does not listen'}: {pod}"
             return MemberUnreachable(fault, unreachable_reason=UnreachableReason.POD_NOT_RUNNING)
@@ -163,7 +165,7 @@ class PodTunnels:
     async def state(self, name: str) -> PodState:
         """Read a Pod's state."""
         try:
-            return state_of(await self.pod(name), self._api.server_now())
+            return pod_state(await self.pod(name), self._api.server_now())
         except KubeError as error:
             return PodState("cannot be read" + (f" ({error})" if error.status else ""))
 

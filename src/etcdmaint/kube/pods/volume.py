@@ -26,7 +26,7 @@ _FOLDER_DRIVER = re.compile(r"\b(host-?path|local-?path|nfs|efs|smb|nasplugin|gc
 
 def data_volume(pod: EtcdPod) -> Json:
     """Return the volume of etcd's data directory; empty if none is known."""
-    return pod.mounted(pod.settings.get("data-dir", ""))[0]
+    return pod.volume_and_subpath(pod.settings.get("data-dir", ""))[0]
 
 
 def is_in_memory(pod: EtcdPod) -> bool:
@@ -66,7 +66,11 @@ def _data_claim(pod: EtcdPod) -> str:
     volumes = [data_volume(pod)]
     if "data-dir" not in pod.settings:
         mounts = etcd_container(pod.obj).get("volumeMounts") or ()
-        volumes = [pod.mounted(each["mountPath"])[0] for each in mounts if not each.get("readOnly")]
+        volumes = [
+            pod.volume_and_subpath(each["mountPath"])[0]
+            for each in mounts
+            if not each.get("readOnly")
+        ]
     names = {nested_mapping(each, "persistentVolumeClaim").get("claimName") for each in volumes} - {
         None
     }

@@ -50,8 +50,10 @@ class SecretData:
         return text
 
 
-async def read_secret(api: KubeApi, namespace: str, name: str, *, if_denied: str) -> SecretData:
-    """Read a Secret. `if_denied` follows the API server's refusal, which names the user and the right.
+async def read_secret(
+    api: KubeApi, namespace: str, name: str, *, advice_if_denied: str
+) -> SecretData:
+    """Read a Secret. `advice_if_denied` follows the API server's refusal, which names the user and the right.
 
     Raises CredentialsUnavailable, or KubeError when the API does not answer.
     """
@@ -66,7 +68,7 @@ async def read_secret(api: KubeApi, namespace: str, name: str, *, if_denied: str
         # Drop the verb and path that KubeApi puts before the API server's message.
         refusal = str(error).split(": ", 1)[-1].rstrip(".")
         raise CredentialsUnavailable(
-            f"Secret {namespace}/{name} may not be read: {refusal}{if_denied and '. '}{if_denied}"
+            f"Secret {namespace}/{name} may not be read: {refusal}{advice_if_denied and '. '}{advice_if_denied}"
         ) from None
     data: dict[str, bytes] = {}
     for key, value in (secret.get("data") or {}).items():
@@ -78,30 +80,30 @@ async def read_secret(api: KubeApi, namespace: str, name: str, *, if_denied: str
 
 
 def make_tls(
-    authority: SecretData,
-    authority_key: str = "ca.crt",
+    ca_secret: SecretData,
+    ca_key: str = "ca.crt",
     *,
-    identity: SecretData | None = None,
+    client_secret: SecretData | None = None,
     server_name: str | None = None,
-    pair: tuple[str, str] = ("tls.crt", "tls.key"),
+    client_key_names: tuple[str, str] = ("tls.crt", "tls.key"),
 ) -> Tls:
-    """Build the TLS settings from the CA's Secret, and the client's Secret `identity` if there is one.
+    """Build the TLS settings from the CA's Secret, and the client's Secret `client_secret` if there is one.
 
-    `pair` names the keys of the certificate and the private key. `identity` may lack both, but not one. Raises
+    `client_key_names` names the keys of the certificate and the private key. `client_secret` may lack both, but not one. Raises
     CredentialsUnavailable, which names the Secret and the key that is missing or invalid.
     """
-    ca = authority.require(authority_key)
+    ca = ca_secret.require(ca_key)
     certificate = key = None
-    if identity is not None and any(map(identity.data.get, pair)):
-        certificate, key = map(identity.require, pair)
+    if client_secret is not None and any(map(client_secret.data.get, client_key_names)):
+        certificate, key = map(client_secret.require, client_key_names)
     tls = Tls(ca=ca, certificate=certificate, key=key, server_name=server_name)
     try:
         tls.validate()
     except InvalidInput as error:
-        if error.field == "ca" or identity is None:
-            raise authority.fault(authority_key, error.fault) from None
-        where = pair[0] if error.field == "certificate" else pair[1]
-        raise identity.fault(where, error.fault) from None
+        if error.field == "ca" or client_secret is None:
+            raise ca_secret.fault(ca_key, error.fault) from None
+        where = client_key_names[0] if error.field == "certificate" else client_key_names[1]
+        raise client_secret.fault(where, error.fault) from None
     return tls
 
 

@@ -28,7 +28,9 @@ def recorded_fingerprint(status: EtcdConnectionStatus) -> FingerprintStatus | No
     )
 
 
-def of_connection(status: EtcdConnectionStatus, endpoints: Iterable[str]) -> Fingerprint | None:
+def connection_fingerprint(
+    status: EtcdConnectionStatus, endpoints: Iterable[str]
+) -> Fingerprint | None:
     """Return the fingerprint of the etcd that an EtcdConnection with these endpoints is meant for.
 
     Whoever replaces all endpoints has chosen the etcd at the new ones. An edit that keeps an endpoint is no
@@ -43,7 +45,7 @@ def of_connection(status: EtcdConnectionStatus, endpoints: Iterable[str]) -> Fin
     return Fingerprint(recorded.cluster_id, peers, recorded.kube_system_digest or "")
 
 
-def of_etcd_cluster(obj: Json) -> Fingerprint | None:
+def etcd_cluster_fingerprint(obj: Json) -> Fingerprint | None:
     """Return the cluster ID that an EtcdCluster's own operator has recorded, as a fingerprint."""
     cluster_id = _parse_id(nested_mapping(obj, "status").get("clusterID"))
     return Fingerprint(cluster_id) if cluster_id else None
@@ -59,7 +61,7 @@ def to_status(fingerprint: Fingerprint, endpoints: Iterable[str]) -> Fingerprint
     )
 
 
-def accepted_id(obj: Json) -> int:
+def accepted_cluster_id(obj: Json) -> int:
     """Return the cluster ID that the object's annotation accepts, or 0."""
     return _parse_id(
         nested_mapping(obj, "metadata", "annotations").get(ACCEPT_CLUSTER_ID_ANNOTATION)

@@ -18,7 +18,7 @@ from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS
 from etcdmaint.kube.targets.credentials import SecretData
-from etcdmaint.kube.targets.namespace_hint import CONNECTIONS
+from etcdmaint.kube.targets.namespace_hint import CONTROL_PLANE_CONNECTIONS
 
 ANNOTATION = "etcdmaint.io/hosts"
 NAMESPACE = "kube-system"
@@ -70,16 +70,16 @@ class MemberRecord(_Part):
         )
 
 
-Records = dict[str, dict[_MemberId, MemberRecord]]
+MemberRecordsByConnection = dict[str, dict[_MemberId, MemberRecord]]
 """The members by the name of their connection, and then by their ID."""
 
 
 class _Record(_Part):
     v: Literal[1]
-    connections: Records
+    connections: MemberRecordsByConnection
 
 
-def parse_record(text: str | None) -> Records:
+def parse_record(text: str | None) -> MemberRecordsByConnection:
     """Read the annotation. One that is damaged, or of another version, counts as no measurement."""
     try:
         return _Record.model_validate_json(text or "").connections
@@ -87,7 +87,7 @@ def parse_record(text: str | None) -> Records:
         return {}
 
 
-def format_record(records: Records) -> str | None:
+def format_record(records: MemberRecordsByConnection) -> str | None:
     """Return the annotation, or None if no member is measured."""
     measured = {name: members for name, members in records.items() if members}
     record = _Record(v=1, connections=measured)
@@ -101,7 +101,7 @@ def annotation_of(secret: Json) -> str | None:
 
 def can_have_record(namespace: str, connection: str) -> bool:
     """Whether this is one of the EtcdConnections that `connect` makes."""
-    return namespace == NAMESPACE and connection in CONNECTIONS
+    return namespace == NAMESPACE and connection in CONTROL_PLANE_CONNECTIONS
 
 
 async def recorded_hosts(

@@ -53,7 +53,7 @@ def without_times(entries: Iterable[ConnectionHost]) -> list[ConnectionHost]:
     return [each.model_copy(update={"measured_at": None, "age": None}) for each in entries]
 
 
-def of_pods(entries: Iterable[ConnectionHost]) -> dict[int, Host]:
+def hosts_sized_by_pods(entries: Iterable[ConnectionHost]) -> dict[int, Host]:
     """Return the sizes that come from Pods, by member ID."""
     hosts = {}
     for each in entries:

@@ -23,7 +23,7 @@ from etcdmaint.kube.pods.host import host_of
 from etcdmaint.kube.pods.pod import EtcdPod
 from etcdmaint.kube.pods.reader import NamespaceReader
 from etcdmaint.kube.pods.volume import CLAIMS, volume_size
-from etcdmaint.kube.targets.probes import find_own_pod
+from etcdmaint.kube.targets.probes import find_pod_in_namespace
 
 log = logging.getLogger(__name__)
 
@@ -65,7 +65,7 @@ class PodHosts(UserDict[int, Host]):
         if self._members is None:
             self.data = {**stored, **self.data}
 
-    async def read_new(self, members: Collection[Member]) -> None:
+    async def read_if_members_changed(self, members: Collection[Member]) -> None:
         """Read the members' Pods, unless that was tried for these very members."""
         if frozenset(members) != self._members:
             async with self._reading:
@@ -84,7 +84,9 @@ class PodHosts(UserDict[int, Host]):
         try:
             async with asyncio.timeout(_TIMEOUT_SECONDS):
                 pods = await asyncio.gather(*(self._find(each, members) for each in members))
-                if await self.note({m.id: pod for m, pod in zip(members, pods, strict=True)}):
+                if await self.update_from_pods(
+                    {m.id: pod for m, pod in zip(members, pods, strict=True)}
+                ):
                     self._read_at = self._clock.monotonic()
         except (KubeError, TimeoutError) as error:
             log.debug("cannot read the members' Pods", extra={"error": str(error)})
@@ -92,10 +94,12 @@ class PodHosts(UserDict[int, Host]):
 
     async def _find(self, member: Member, members: Collection[Member]) -> Json | None:
         alone = len(members) == 1
-        pod = await find_own_pod(self._api, member, self._namespace, self._seeds, alone=alone)
+        pod = await find_pod_in_namespace(
+            self._api, member, self._namespace, self._seeds, is_only_member=alone
+        )
         return dict(pod) if pod else None
 
-    async def note(self, objects: Mapping[int, Json | None]) -> bool:
+    async def update_from_pods(self, objects: Mapping[int, Json | None]) -> bool:
         """Take the sizes from each member's Pod, if it has one. Return False if a claim could not be read."""
         if (now := self._clock.monotonic()) - self._claims_read_at >= _CLAIM_SECONDS:
             self._claims = _ClaimReader(self._api, self._namespace)

@@ -68,7 +68,7 @@ async def _serves_etcd_clusters(api: KubeApi, obj: Mapping[str, Any]) -> bool:
     """Whether the API server serves the kind EtcdCluster. Raises Unavailable if that is unknown."""
     try:
         # A group without resources is not served at all, so an empty list is no answer.
-        if served := (await api.document(f"/apis/{ETCD_CLUSTERS.api_version}")).get("resources"):
+        if served := (await api.get_json(f"/apis/{ETCD_CLUSTERS.api_version}")).get("resources"):
             return any(each["name"] == ETCD_CLUSTERS.plural for each in served)
         why = "the discovery lists no resources"
     except KubeError as error:
@@ -90,7 +90,7 @@ async def _serves_only_own_group(api: KubeApi, obj: Mapping[str, Any]) -> bool:
     prove it, because an API server that starts may not serve any custom resource yet.
     """
     try:
-        groups = (await api.document("/apis")).get("groups") or ()
+        groups = (await api.get_json("/apis")).get("groups") or ()
     except KubeError:
         return False
     served = {version["groupVersion"] for group in groups for version in group["versions"]}

@@ -91,7 +91,7 @@ class Creators:
         began = self._clock.monotonic()
         async with _api_servers(api) as servers:
             while (now := self._clock.monotonic()) < began + seconds:
-                for dump in await asyncio.gather(*(server.text(_DUMP) for server in servers)):
+                for dump in await asyncio.gather(*(server.get_text(_DUMP) for server in servers)):
                     # Each poll counts a user once, so a few requests that hang weigh little.
                     rows = {row["UserName"]: row for row in _requests_in(dump, self.scope)}
                     for user, row in rows.items():
@@ -111,7 +111,7 @@ async def _api_servers(api: KubeApi) -> AsyncIterator[list[KubeApi]]:
     """Yield a client for each API server, or only `api` if at most one address is published."""
     addresses = await published_addresses(api)
     async with AsyncExitStack() as stack:
-        servers = [api.at(address) for address in addresses] if len(addresses) > 1 else []
+        servers = [api.for_server(address) for address in addresses] if len(addresses) > 1 else []
         for server in servers:
             stack.push_async_callback(server.close)
         yield servers or [api]

@@ -92,7 +92,7 @@ class Deleter:
 
     async def _deletion_needs_write(self, at: Location) -> bool:
         try:
-            obj = await self._api.document(self._resource.path(at.namespace, at.name), _METADATA)
+            obj = await self._api.get_json(self._resource.path(at.namespace, at.name), _METADATA)
         except KubeError as error:
             # If the metadata cannot be read, assume that the deletion writes.
             return not isinstance(error, NotFound)

@@ -29,9 +29,9 @@ from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.policy_selectors import format_selector
 from etcdmaint.errors import ClusterNotFound
-from etcdmaint.kube.api_servers.refused_probe import has_refusal, with_grant
+from etcdmaint.kube.api_servers.refused_probe import add_probe_rights_advice, mentions_refused_probe
 from etcdmaint.kube.client import Forbidden
-from etcdmaint.kube.targets.namespace_hint import HINT
+from etcdmaint.kube.targets.namespace_hint import CONTROL_PLANE_NAMESPACE_HINT
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.published_policy import can_compress, read_version
 from etcdmaint.rollout.reconcile.frames_left import audited_frames, is_left_to_rewrite
@@ -122,7 +122,7 @@ def _with_remedy(seen: Observation, ready: Condition) -> Condition:
         return Condition(False, Forbidden.reason, GRANT_RIGHTS)
     if seen.spec.cluster_ref is None or isinstance(seen.etcd.fault, ClusterNotFound):
         is_the_reason = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
-        why = str(seen.etcd.fault or seen.etcd.unproven).removesuffix(HINT)
+        why = str(seen.etcd.fault or seen.etcd.unproven).removesuffix(CONTROL_PLANE_NAMESPACE_HINT)
         return replace(ready, message=f"{why}. {_REFER}") if is_the_reason else ready
     # The policy compresses, but selects no resource by its name.
     only_wildcards = gateways and not gateways.verified and seen.file.policy.compresses
@@ -135,8 +135,8 @@ def _with_remedy(seen: Observation, ready: Condition) -> Condition:
             message = f"gateways ignore wildcards: {_enable_advice(seen)}"
         case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
             message = WATCH_ALL
-        case "NotThroughGateways" if has_refusal(ready.message):
-            message = with_grant(ready.message)
+        case "NotThroughGateways" if mentions_refused_probe(ready.message):
+            message = add_probe_rights_advice(ready.message)
         case "NotThroughGateways" if gateways and gateways.through_gateways != gateways.api_servers:
             message = (
                 f"{ready.message}. For the flags that API servers need, {_run(seen, 'status')}"

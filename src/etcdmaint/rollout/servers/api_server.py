@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 
 from etcdmaint.errors import EtcdmaintError, KubeError
 from etcdmaint.kube.api_servers.gateway_routes import served_resource
-from etcdmaint.kube.api_servers.known_servers import KnownServers, known_servers
+from etcdmaint.kube.api_servers.known_servers import KnownApiServers, known_servers
 from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import Json, KubeApi
 from etcdmaint.kube.resources import NAMESPACES
@@ -40,10 +40,10 @@ class ApiServerClient:
     """A client of one API server, at `url` or else at the address in the kubeconfig."""
 
     def __init__(self, access: ApiAccess, url: str) -> None:
-        access = access.at(url)
+        access = access.for_server(url)
         self.url = access.server
         self._api = KubeApi(access, timeout=60.0)
-        self._known: KnownServers | None = None
+        self._known: KnownApiServers | None = None
 
     async def close(self) -> None:
         """Close the connections."""
@@ -53,7 +53,7 @@ class ApiServerClient:
         """Read the release and the compression policy of the API server."""
         version = str((await self._api.server_version()).get("gitVersion", ""))
         try:
-            metrics = await self._api.text("/metrics")
+            metrics = await self._api.get_text("/metrics")
         except KubeError:
             return ApiServer(self.url, version, None)
         loaded = LoadedPolicy.parse(metrics)
@@ -71,7 +71,7 @@ class ApiServerClient:
             known = self._known = await known_servers(self._api)
         except KubeError:
             return None
-        return known.count if known.hosts else None
+        return known.count if known.hosts_with_lease else None
 
     async def warnings(self, *, of_all: bool) -> list[str]:
         """Return warnings of API servers that are down.
@@ -79,7 +79,7 @@ class ApiServerClient:
         With `of_all`, for a check of all resources, also of the compression flags that kubeadm would set again.
         """
         try:
-            missing = (self._known or await known_servers(self._api)).missing
+            missing = (self._known or await known_servers(self._api)).incomplete_reason
             flags = await downgrade_warnings(self._api) if of_all else []
             return list(filter(None, [missing, *flags]))
         except KubeError as error:
@@ -125,7 +125,7 @@ class ApiServerClient:
         deadline = time.monotonic() + _RETRY_FOR_SECONDS
         while True:
             try:
-                return await self._api.document(path, _METADATA)
+                return await self._api.get_json(path, _METADATA)
             except KubeError as error:
                 if error.status == 410:
                     raise ListExpired("the revision has been compacted away") from None

@@ -24,8 +24,8 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, resource_display_name
 from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.kube.api_servers.gateway_routes import probes_seen, served_resource
-from etcdmaint.kube.api_servers.known_servers import KnownServers, ServerPod, known_servers
+from etcdmaint.kube.api_servers.gateway_routes import send_and_count_probes, served_resource
+from etcdmaint.kube.api_servers.known_servers import ApiServerPod, KnownApiServers, known_servers
 from etcdmaint.kube.client import Forbidden, Json, KubeApi
 from etcdmaint.rollout.plan import group_and_plural
 from etcdmaint.rollout.published_policy import can_compress, read_version
@@ -94,7 +94,7 @@ class Fleet:
 
     servers: tuple[FleetServer, ...] = ()
     missing: str = ""
-    pods: tuple[ServerPod, ...] = field(default=(), compare=False)
+    pods: tuple[ApiServerPod, ...] = field(default=(), compare=False)
     """Also those of the API servers that are down."""
 
     @property
@@ -120,7 +120,7 @@ class Fleet:
         return frozenset().union(*(each.loaded.framed for each in self.servers if each.loaded))
 
 
-async def read_fleet(api: KubeApi, known: KnownServers | None = None) -> Fleet:
+async def read_fleet(api: KubeApi, known: KnownApiServers | None = None) -> Fleet:
     """Ask each API server at its own address. They are listed unless they are `known`.
 
     Raises KubeError while the Kubernetes API does not answer.
@@ -131,17 +131,17 @@ async def read_fleet(api: KubeApi, known: KnownServers | None = None) -> Fleet:
         return Fleet(missing=f"the API servers cannot be listed: {error}")
     # One after the other: each page of metrics has megabytes.
     servers = [await read_server(api, address) for address in known.addresses or (api.address,)]
-    return Fleet(tuple(servers), known.missing, known.pods)
+    return Fleet(tuple(servers), known.incomplete_reason, known.pods)
 
 
 async def read_server(api: KubeApi, address: str) -> FleetServer:
     """Ask one API server. Its file counts as loaded once it is ready."""
-    server = api.at(address)
+    server = api.for_server(address)
     version: Json = {}
     try:
         version = await server.server_version()
-        await server.text("/readyz")
-        return FleetServer(address, version, LoadedPolicy.parse(await server.text("/metrics")))
+        await server.get_text("/readyz")
+        return FleetServer(address, version, LoadedPolicy.parse(await server.get_text("/metrics")))
     except KubeError as error:
         how = "denies access" if isinstance(error, Forbidden) else "is not ready"
         return FleetServer(address, version, fault=f"{how}: {error}")
@@ -250,7 +250,7 @@ class FleetObserver:
                 for each, rule in policy.selected.items()
                 if rule.compresses
             ]
-        api = self._api.at(server.address)
+        api = self._api.for_server(server.address)
         probes = partial(count_probes, cluster, prefix)
         try:
             for name in dict.fromkeys(name for name in names if "*" not in name):
@@ -258,7 +258,9 @@ class FleetObserver:
                 with suppress(InvalidInput):
                     keys = Keyspace(prefix.encode()).prefix(*group_and_plural(name))
                     resource = await served_resource(api, *group_and_plural(name))
-                    if resource and await probes_seen(api, resource, keys.decode(), probes):
+                    if resource and await send_and_count_probes(
+                        api, resource, keys.decode(), probes
+                    ):
                         return True
         finally:
             await api.close()

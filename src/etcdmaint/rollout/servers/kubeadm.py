@@ -23,7 +23,7 @@ from etcdmaint.kube.api_servers.kubeadm_flags import (
     ETCD_FLAGS,
     KUBEADM_CONFIG,
     KubeadmSettings,
-    changed_flags,
+    describe_upgrade_flag_change,
     read_kubeadm_settings,
 )
 from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable
@@ -63,7 +63,7 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
         return missing
     # Without an entry, kubeadm connects to etcd directly, which works here.
     flags = (*ETCD_FLAGS, FILE_FLAG, VERSION_FLAG) if policy.compresses else ETCD_FLAGS
-    if change := changed_flags(settings, pods, filter(settings.flags.get, flags)):
+    if change := describe_upgrade_flag_change(settings, pods, filter(settings.flags.get, flags)):
         return Condition(False, "FlagsDiffer", change)
     survives = Condition(True, "InKubeadmConfig", "kubeadm-config has the compression flags")
     return survives if policy.compresses else None

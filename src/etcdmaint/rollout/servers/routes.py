@@ -4,8 +4,8 @@ A *gateway* is a proxy that compresses values for API servers before Kubernetes 
 read them if it *bypasses* the gateway. To find out, each API server is asked for an object that does not exist.
 Each gateway counts such *probes* in its *record*, a key in etcd.
 
-A resource's `Routes` are the result. They are *proven* if they have no `fault`: every API server uses a
-gateway. `direct` has the addresses of those that bypass, and `doubt` says what the answers cannot rule out.
+A resource's `GatewayRoutes` are the result. They are *proven* if they have no `fault`: every API server uses a
+gateway. `bypassing_addresses` has the addresses of those that bypass, and `unverified_reason` says what the answers cannot rule out.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import prefix_end
-from etcdmaint.kube.api_servers.gateway_routes import Routes, check_routes
-from etcdmaint.kube.api_servers.known_servers import KnownServers, known_servers
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes, check_routes
+from etcdmaint.kube.api_servers.known_servers import KnownApiServers, known_servers
 from etcdmaint.kube.api_servers.kubeadm_flags import (
     KubeadmSettings,
-    find_dropped,
     read_kubeadm_settings,
+    why_upgrade_bypasses_gateways,
 )
 from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable
 from etcdmaint.storage.frames.gateway_keys import stored_resource
@@ -42,7 +42,7 @@ class RouteChecker:
 
     def __init__(self, api: KubeApi, clock: Clock, prefix: str, every: float) -> None:
         self.prefix = prefix
-        self.routes: dict[str, Routes] = {}
+        self.routes: dict[str, GatewayRoutes] = {}
         self.checked_at: datetime | None = None
         self._api = api
         self._clock = clock
@@ -75,7 +75,7 @@ class RouteChecker:
                 if current != known:
                     routes = await self._check_all(cluster, names, compressed, current)
         except Forbidden as error:
-            routes = dict.fromkeys(names, Routes(fault=str(error)))
+            routes = dict.fromkeys(names, GatewayRoutes(fault=str(error)))
             marks = frozenset()
         self.routes = routes
         self._restart_marks = marks
@@ -87,41 +87,45 @@ class RouteChecker:
         cluster: ClusterClient,
         names: Sequence[str],
         compressed: Collection[str],
-        known: KnownServers,
-    ) -> dict[str, Routes]:
+        known: KnownApiServers,
+    ) -> dict[str, GatewayRoutes]:
         """Check each resource. A flag that kubeadm would drop at its next upgrade counts as a fault too."""
         try:
             settings = await read_kubeadm_settings(self._api)
         except (MaybeUnreadable, Forbidden) as error:
             # kubeadm-config may be a frame, and the API server may bypass.
             settings = KubeadmSettings(fault=str(error))
-        dropped = partial(find_dropped, settings, known.pods)
+        dropped = partial(why_upgrade_bypasses_gateways, settings, known.pods)
         routes = {}
         for name in names:
             checked = await self._check(cluster, name, known)
-            if checked.bypassed and name in compressed:
+            if checked.is_bypassed and name in compressed:
                 checked = await self._check(cluster, name, known)
             # `dropped` says why kubeadm may change the flags that lead through a gateway. Those of an API
             # server that already bypasses do not matter.
-            doubt = dropped() and dropped(checked.direct)
+            doubt = dropped() and dropped(checked.bypassing_addresses)
             routes[name] = replace(
-                checked, fault=checked.fault or doubt, doubt=checked.doubt or doubt
+                checked,
+                fault=checked.fault or doubt,
+                unverified_reason=checked.unverified_reason or doubt,
             )
         return routes
 
-    async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:
+    async def _check(
+        self, cluster: ClusterClient, name: str, known: KnownApiServers
+    ) -> GatewayRoutes:
         """Probe one resource. An apparent bypass does not count while gateways cannot write their records."""
         plural, _, group = name.partition(".")
         if unmatched := unmatched_selector_warning((group, plural)):
-            return Routes(fault=unmatched)
+            return GatewayRoutes(fault=unmatched)
         probes = partial(count_probes, cluster, self.prefix)
         try:
             prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
             routes = await check_routes(self._api, group, plural, prefix, probes, known)
         except (InvalidInput, Forbidden) as error:
-            return Routes(fault=str(error))
-        if routes.bypassed and (fault := await reporting_fault(cluster)):
-            return replace(routes, fault=fault, bypassed=False, direct=())
+            return GatewayRoutes(fault=str(error))
+        if routes.is_bypassed and (fault := await reporting_fault(cluster)):
+            return replace(routes, fault=fault, is_bypassed=False, bypassing_addresses=())
         return routes
 
 

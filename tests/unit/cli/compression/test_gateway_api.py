@@ -12,7 +12,7 @@ from etcdmaint.kube.api_servers import known_servers
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.rollout.servers import fleet
 
-PODS = (known_servers.ServerPod("a", {"--storage-compression-config": "file"}),)
+PODS = (known_servers.ApiServerPod("a", {"--storage-compression-config": "file"}),)
 ONE_DOWN = fleet.Fleet((fleet.FleetServer("b"),), "a is down", PODS)
 
 

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdmaint.cli import console
-from etcdmaint.kube.api_servers.refused_probe import refusal_of
+from etcdmaint.kube.api_servers.refused_probe import refused_probe_message
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate, report
 
@@ -82,7 +82,9 @@ def test_nothing_is_compressed_before_the_resource_is_proven_and_all_gateways_fo
 
 @pytest.mark.parametrize("is_refused", [True, False])
 def test_a_refused_probe_names_the_charts_value_and_not_the_api_servers_flags(operator, is_refused):
-    fault = refusal_of("configmaps") if is_refused else "API server a reads etcd directly"
+    fault = (
+        refused_probe_message("configmaps") if is_refused else "API server a reads etcd directly"
+    )
     waiting = report("NotThroughGateways", fault, gateways=gateways(7, proven="pods"))
     operator.reports = [waiting, report("Converged")]
     said = operator.run(*ENABLE, "--verify", "--yes")

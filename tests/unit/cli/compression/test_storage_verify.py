@@ -79,7 +79,7 @@ def etcd(monkeypatch: pytest.MonkeyPatch) -> Etcd:
             cluster, Scanner(source, clock=memory.clock, lock=Alone(), bytes_per_second=None), 5.0
         )
 
-    async def anybody(*_: str, otherwise: str) -> None: ...
+    async def anybody(*_: str, fallback_kubeconfig: str) -> None: ...
 
     monkeypatch.setattr(downgrade, "reading_cluster", opened)
     monkeypatch.setattr(access, "load_access", anybody)

@@ -425,7 +425,10 @@ async def read(text, connection="kube-etcd", authority="kube-etcd-ca", namespace
     api = api_with(text)
     api.put(SECRETS, {"metadata": {"name": "own", "namespace": namespace}})
     return await recorded_hosts(
-        api, namespace, connection, await read_secret(api, namespace, authority, if_denied="")
+        api,
+        namespace,
+        connection,
+        await read_secret(api, namespace, authority, advice_if_denied=""),
     )
 
 

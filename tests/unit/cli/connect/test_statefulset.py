@@ -31,7 +31,7 @@ from etcdmaint.etcd.transport.access import Login
 from etcdmaint.etcd.transport.channel import MemberConnection
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube.pods.credentials import name_to_verify
-from etcdmaint.kube.pods.state import state_of, uptime_when_full
+from etcdmaint.kube.pods.state import pod_state, uptime_seconds_under_nospace
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.clock import START
 from tests.unit.kube.hosting import BACKING_OFF, FLAG, RUNNING, Hosting, from_secret, variables
@@ -344,7 +344,7 @@ def test_only_a_pod_that_will_start_counts_as_restarting(state, stopped, restart
         "spec": {"containers": [{"name": "etcd"}]},
         "status": {"containerStatuses": [own]},
     }
-    found = state_of(pod, datetime(2020, 1, 2, tzinfo=UTC))
+    found = pod_state(pod, datetime(2020, 1, 2, tzinfo=UTC))
     assert (found.stopped, found.restarting) == (stopped, restarting)
 
 
@@ -359,7 +359,9 @@ def test_only_a_pod_that_will_start_counts_as_restarting(state, stopped, restart
 )
 def test_probes_that_fail_under_nospace_are_known(probe, life):
     assert (
-        uptime_when_full({"spec": {"containers": [{"name": "etcd", "livenessProbe": probe}]}})
+        uptime_seconds_under_nospace(
+            {"spec": {"containers": [{"name": "etcd", "livenessProbe": probe}]}}
+        )
         == life
     )
 
@@ -368,7 +370,7 @@ def test_probes_that_fail_under_nospace_are_known(probe, life):
 def test_a_startup_probe_that_fails_holds_back_the_liveness_probe(path, life):
     startup = {"httpGet": {"path": path}, "failureThreshold": 30}
     container = {"name": "etcd", "livenessProbe": HEALTH, "startupProbe": startup}
-    assert uptime_when_full({"spec": {"containers": [container]}}) == life
+    assert uptime_seconds_under_nospace({"spec": {"containers": [container]}}) == life
 
 
 @pytest.mark.parametrize(

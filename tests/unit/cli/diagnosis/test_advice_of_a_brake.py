@@ -14,7 +14,7 @@ from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
 def test_only_the_brake_itself_prints_its_note_on_helm(capsys):
     api, scope = AsyncMock(), BrakeScope("secrets", "shop")
     secrets = {"name": "secrets", "kind": "Secret", "namespaced": True, "verbs": ["list"]}
-    api.document.return_value = {"resources": [secrets]}
+    api.get_json.return_value = {"resources": [secrets]}
     api.get.return_value = {"spec": {"validationActions": ["Deny"]}}
     connection = SimpleNamespace(named_kubernetes=SimpleNamespace(api=lambda: nullcontext(api)))
 

@@ -27,13 +27,13 @@ def test_an_object_that_a_resumed_count_has_missed_stays(plane):
 
 def test_under_nospace_an_object_stays_if_its_finalizers_cannot_be_read(plane):
     plane.create("configmaps/shop/a", encrypted=True)
-    document = plane.document
+    document = plane.get_json
 
     async def without_objects(path, *accept):
         if "/namespaces/" in path:
             raise Unavailable("busy")
         return await document(path, *accept)
 
-    plane.document, plane.etcd.nospace = without_objects, True
+    plane.get_json, plane.etcd.nospace = without_objects, True
     assert "NOSPACE is armed" in plane.run("storage", "purge", "cm", "-A").out
     assert not plane.deleted

@@ -14,7 +14,7 @@ from etcdmaint.etcd.transport.last_seen import LastSeenMembers, addresses_of
 from etcdmaint.etcd.types import Member, MemberList
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.unit.clock import START
 from tests.unit.kube.fakes import FakeApi
 
@@ -134,7 +134,7 @@ async def last_seen(clusters, obj):
     ],
 )
 async def test_a_new_process_remembers_the_members_until_the_endpoints_change(obj, remembered):
-    seen = await last_seen(Clusters(FakeApi(), AddressMap()), obj)
+    seen = await last_seen(TargetFinder(FakeApi(), AddressMap()), obj)
     assert (seen.members, seen.outdated_seeds) == (
         ({(2, Endpoint("b"))}, {Endpoint("a")}) if remembered else (set(), set())
     )
@@ -158,7 +158,7 @@ def test_an_address_that_another_etcd_has_taken_is_not_remembered_as_a_members()
 
 
 async def test_what_this_process_has_seen_goes_before_a_status_that_cannot_be_written():
-    clusters = Clusters(FakeApi(), AddressMap())
+    clusters = TargetFinder(FakeApi(), AddressMap())
     first = await memory_of(clusters, connection(observedEndpoints=["a"]))
     first.last_seen.remember_members(7, members(c=3))
     assert (await last_seen(clusters, connection(observedEndpoints=["a"]))).urls == {Endpoint("c")}

@@ -11,7 +11,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
-from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.rollout.servers.fleet import Fleet
 from etcdmaint.rollout.servers.readers import old_servers, readable_condition
 from etcdmaint.storage.frames.gateway_keys import read_keys
@@ -26,7 +26,7 @@ from tests.unit.storage.fake_etcd import FakeEtcd
 class Cluster(Scene):
     """Two API servers, of which the one that is asked is new."""
 
-    document = None
+    get_json = None
 
     def __init__(self, versions=(V1_38, V1_37), missing=""):
         super().__init__()
@@ -40,7 +40,7 @@ class Cluster(Scene):
         )
         self.frames = frames.FrameController(self.deps, CompressionIntervals(), self.configurations)
 
-    def at(self, address):
+    def for_server(self, address):
         return FakeServer(next(s for s in self.fleet.servers if s.address == address), self)
 
     async def list(self, resource, *where, **how):
@@ -136,9 +136,12 @@ async def test_every_old_api_server_is_found(versions, old):
 @pytest.mark.parametrize("name", ["configmaps", "pods"])
 @pytest.mark.parametrize(
     ("route", "status"),
-    [(Routes(2, 1, "direct", direct=("b",)), False), (Routes(2, 1, "down"), None)],
+    [
+        (GatewayRoutes(2, 1, "direct", bypassing_addresses=("b",)), False),
+        (GatewayRoutes(2, 1, "down"), None),
+    ],
 )
 def test_one_resource_that_may_be_unreadable_is_enough(name, route, status):
-    routes = dict.fromkeys(("configmaps", "pods"), Routes(2, 2)) | {name: route}
+    routes = dict.fromkeys(("configmaps", "pods"), GatewayRoutes(2, 2)) | {name: route}
     found = readable_condition(routes, ["b"])
     assert (found.status, name in found.message) == (status, True)

@@ -11,10 +11,10 @@ from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import DeleteOp
 from etcdmaint.handlers.compression import gateway
-from etcdmaint.kube.api_servers.gateway_routes import Routes
-from etcdmaint.kube.api_servers.known_servers import KnownServers
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
+from etcdmaint.kube.api_servers.known_servers import KnownApiServers
 from etcdmaint.kube.api_servers.kubeadm_flags import KubeadmSettings
-from etcdmaint.kube.api_servers.refused_probe import refusal_of
+from etcdmaint.kube.api_servers.refused_probe import refused_probe_message
 from etcdmaint.rollout.servers import routes
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POLICY
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of
@@ -23,11 +23,11 @@ from tests.unit.compression.policies import gateway_policy
 from tests.unit.handlers.compression.gateways import WITHOUT
 from tests.unit.storage.fake_etcd import FakeEtcd
 
-KNOWN = KnownServers(("a:6443", "b:6443"), ("a", "b"), (), ())
-PROVEN, DOWN = Routes(2, 2), Routes(2, 1, "one is down")
-BYPASSED = Routes(2, 1, "one reads etcd directly", bypassed=True)
-REFUSED = Routes(2, 0, refusal_of("configmaps"))
-ERRING = Routes(2, 1, "one does not accept the credentials", erring=True)
+KNOWN = KnownApiServers(("a:6443", "b:6443"), ("a", "b"), (), ())
+PROVEN, DOWN = GatewayRoutes(2, 2), GatewayRoutes(2, 1, "one is down")
+BYPASSED = GatewayRoutes(2, 1, "one reads etcd directly", is_bypassed=True)
+REFUSED = GatewayRoutes(2, 0, refused_probe_message("configmaps"))
+ERRING = GatewayRoutes(2, 1, "one does not accept the credentials", probe_got_error_response=True)
 
 
 class Scene:

@@ -13,8 +13,8 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames, gateway
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.compression.room_to_stop import RoomToStop
-from etcdmaint.kube.api_servers.gateway_routes import Routes
-from etcdmaint.kube.api_servers.known_servers import KnownServers
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
+from etcdmaint.kube.api_servers.known_servers import KnownApiServers
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.rollout.gateway_control import controls_gateways
 from etcdmaint.rollout.servers import routes
@@ -26,9 +26,11 @@ from tests.unit.handlers.compression.world import V1_38
 from tests.unit.rollout.policies import V1_37
 from tests.unit.storage.fake_etcd import FakeEtcd
 
-PROVEN = Routes(2, 2)
-DOWN = Routes(2, 1, "one is down")
-BYPASSED = Routes(2, 1, "one reads etcd directly", bypassed=True, direct=("b",))
+PROVEN = GatewayRoutes(2, 2)
+DOWN = GatewayRoutes(2, 1, "one is down")
+BYPASSED = GatewayRoutes(
+    2, 1, "one reads etcd directly", is_bypassed=True, bypassing_addresses=("b",)
+)
 
 
 class Gateways(Scene):
@@ -43,7 +45,7 @@ class Gateways(Scene):
         self.etcd.write(records_prefix("/registry") + b"a", GatewayRecord("a", "1").render())
         self.etcd.write(KEY, FRAME)
         compress(self.etcd, "configmaps")
-        known = KnownServers(("a:6443", "b:6443"), ("a", "b"), (), ())
+        known = KnownApiServers(("a:6443", "b:6443"), ("a", "b"), (), ())
         monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
         monkeypatch.setattr(CompressionController, "listed", True)
         monkeypatch.setattr(routes, "known_servers", AsyncMock(return_value=known))

@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.handlers.compression import controller, readable
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.rollout.servers.fleet import FleetServer, LoadedPolicy
 from etcdmaint.storage.frames.gateway_keys import read_keys
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER
@@ -16,7 +16,9 @@ from tests.unit.rollout.policies import V1_37
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 UNREADABLE, ABSENT = ("False", "FramesUnreadable"), ("", "")
-DIRECT = Routes(1, 0, "it reads etcd directly", bypassed=True, direct=("b:6443",))
+DIRECT = GatewayRoutes(
+    1, 0, "it reads etcd directly", is_bypassed=True, bypassing_addresses=("b:6443",)
+)
 
 
 @pytest.fixture
@@ -37,7 +39,7 @@ async def world(monkeypatch, etcd):
     monkeypatch.setattr(controller, "read_keys", read_keys)
     monkeypatch.setattr(controller, "GatewayPublisher", lambda *_: policies)
     monkeypatch.setattr(readable, "probe_routes", AsyncMock(return_value={"configmaps": DIRECT}))
-    monkeypatch.setattr(readable, "old_servers", AsyncMock(return_value=DIRECT.direct))
+    monkeypatch.setattr(readable, "old_servers", AsyncMock(return_value=DIRECT.bypassing_addresses))
     async with world.running():
         yield world
 

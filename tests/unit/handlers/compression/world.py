@@ -58,7 +58,7 @@ class Api(FakeApi):
         self.writes.append(("update", body["metadata"]["name"], body))
         return self.put(resource, copy.deepcopy(body))
 
-    async def document(self, path: str) -> Any:
+    async def get_json(self, path: str) -> Any:
         """The discovery of a cluster that has the kind EtcdCluster."""
         return {"resources": [{"name": "etcdclusters"}]}
 

@@ -14,7 +14,7 @@ from etcdmaint.handlers.defrag.environment import DefragEnvironment
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.resources import EVENTS, ObjectRef
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.unit.handlers.authority import authority_of
 from tests.unit.kube.fakes import FakeApi, FakeLeadership
 
@@ -57,7 +57,7 @@ def deps(api: Api, **changes: Any) -> Dependencies:
     return Dependencies(
         **{
             "api": api,
-            "clusters": Clusters(api, AddressMap()),
+            "clusters": TargetFinder(api, AddressMap()),
             "authority": authority_of(api, api.clock),
             "events": EventSink(api, api.clock, instance="pod-0"),
             "leadership": FakeLeadership(),

@@ -14,7 +14,7 @@ from etcdmaint.handlers.defrag import controller as handler
 from etcdmaint.handlers.defrag.environment import DefragEnvironment
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.run_status import read_state
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.unit.defrag.interference import Scene
 from tests.unit.defrag.pretended import timeless
 from tests.unit.handlers.authority import authority_of
@@ -51,7 +51,7 @@ class Operator(Scene):
         authority.check = AsyncMock()  # it reads the installed CRDs
         deps = Dependencies(
             api=self.api,
-            clusters=Clusters(self.api, AddressMap()),
+            clusters=TargetFinder(self.api, AddressMap()),
             events=Mock(),
             leadership=self,
             clock=self,

@@ -20,7 +20,7 @@ from etcdmaint.etcd.types import Member
 from etcdmaint.handlers.runtime.authority import missing_additions
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.kube.client import Forbidden, Unavailable
-from etcdmaint.kube.events import EventSink, shortened
+from etcdmaint.kube.events import EventSink, truncate_event_message
 from etcdmaint.kube.resources import LEASES, NAMESPACES, PODS, ObjectRef
 from tests.unit.handlers.authority import authority_of
 from tests.unit.handlers.defrag.environments import REF, Api, asked, document, environment
@@ -216,14 +216,14 @@ async def test_a_fresh_lease_makes_a_new_run_for_an_etcdcluster_wait_a_minute(
     name = "aa20b3a9.etcd-operator.cozystack.io"
     api.put(LEASES, {"metadata": {"name": name, "namespace": "their"}, "spec": spec})
     authority, obj = authority_of(api, api.clock), asked("EtcdCluster")
-    api.age = lambda _: 20.0
+    api.age_seconds = lambda _: 20.0
     for _ in range(100):
         deferral = await authority.defer_run(obj, "")
         assert (deferral and deferral.seconds) == (40 if fresh else None)
     assert api.lists.count(LEASES.plural) == 1
     assert await authority.defer_run(asked("EtcdConnection"), "") is None
     assert await authority_of(api, api.clock, take_over=True).defer_run(obj, "") is None
-    api.age = lambda _: 60.0
+    api.age_seconds = lambda _: 60.0
     assert await authority.defer_run(obj, "") is None
 
 
@@ -359,8 +359,8 @@ async def test_an_event_on_an_object_with_a_long_name_has_a_name_that_the_api_ta
 
 
 def test_a_long_message_is_cut_to_what_an_event_takes() -> None:
-    assert len(shortened("ü" * 2000).encode()) <= 1024
-    assert shortened("short") == "short"
+    assert len(truncate_event_message("ü" * 2000).encode()) <= 1024
+    assert truncate_event_message("short") == "short"
 
 
 class TestLivenessProbes:

@@ -15,7 +15,7 @@ GONE = 410
 
 
 def guarded(revision):
-    api = Mock(document=AsyncMock(return_value={"metadata": {"resourceVersion": str(revision)}}))
+    api = Mock(get_json=AsyncMock(return_value={"metadata": {"resourceVersion": str(revision)}}))
     gaps = []
     guard = WatchGuard(api, SERVER, gaps.append)
 
@@ -39,7 +39,7 @@ async def test_a_watch_is_resumed_only_at_a_revision_that_the_server_has_reached
 ):
     send, _, api = guarded(revision)
     assert [await send(WATCH), await send(WATCH)] == ["500", resumed_at]
-    api.document.assert_awaited_once_with(f"{PATH}?limit=1")
+    api.get_json.assert_awaited_once_with(f"{PATH}?limit=1")
 
 
 async def test_after_an_outage_all_is_listed_although_etcd_has_passed_the_old_revision():

@@ -265,7 +265,7 @@ class World:
         self._store_connection()
         return self.connection
 
-    async def text(self, _path):
+    async def get_text(self, _path):
         rows = [COLUMNS]
         for writer, _, _, request in self._writers:
             if request and self.chance.random() < writer.rate * REQUEST_SECONDS:

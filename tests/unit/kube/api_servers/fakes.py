@@ -9,7 +9,7 @@ from typing import Any, cast
 
 from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.kube.api_servers.gateway_routes import Routes, check_routes
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes, check_routes
 from etcdmaint.kube.api_servers.known_servers import known_servers
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound, Unavailable, format_micro_time
 from etcdmaint.kube.resources import LEASES, PODS
@@ -66,19 +66,19 @@ class ApiServers(FakeApi):
             renewed = format_micro_time(self.server_now() - age)
             self.put(LEASES, {"metadata": metadata, "spec": {"renewTime": renewed}})
 
-    async def document(self, path: str) -> Any:
+    async def get_json(self, path: str) -> Any:
         if path not in DOCUMENTS:
             raise NotFound(path)
         return DOCUMENTS[path]
 
-    def at(self, address: str) -> One:
+    def for_server(self, address: str) -> One:
         return One(self, address)
 
     async def count(self, key: str) -> int:
         """What all gateways have seen."""
         return self.probes[key]
 
-    async def check(self, plural: str = "configmaps", group: str = "") -> Routes:
+    async def check(self, plural: str = "configmaps", group: str = "") -> GatewayRoutes:
         """What is found out about a resource."""
         prefix = Keyspace().prefix(group, plural)
         api = cast("KubeApi", self)

@@ -11,9 +11,12 @@ import pytest
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.api_servers import gateway_routes as api_servers
-from etcdmaint.kube.api_servers.gateway_routes import Routes
-from etcdmaint.kube.api_servers.known_servers import KnownServers, ServerPod, server_pods
-from etcdmaint.kube.api_servers.kubeadm_flags import find_dropped, read_kubeadm_settings
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
+from etcdmaint.kube.api_servers.known_servers import ApiServerPod, KnownApiServers, server_pods
+from etcdmaint.kube.api_servers.kubeadm_flags import (
+    read_kubeadm_settings,
+    why_upgrade_bypasses_gateways,
+)
 from etcdmaint.kube.client import Forbidden, MaybeUnreadable, Unavailable
 from etcdmaint.kube.resources import CONFIG_MAPS
 from tests.unit.kube.api_servers.fakes import (
@@ -37,52 +40,52 @@ def _gateways_report_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("through", "published", "leased", "expected"),
     [
-        ({"a": ALWAYS, "b": ALWAYS}, "ab", "ab", Routes(2, 2)),
+        ({"a": ALWAYS, "b": ALWAYS}, "ab", "ab", GatewayRoutes(2, 2)),
         (
             {"a": ALWAYS, "b": NEVER},
             "ab",
             "ab",
-            Routes(
+            GatewayRoutes(
                 2,
                 1,
                 "API server b:6443 does not read configmaps through a gateway each time",
-                bypassed=True,
+                is_bypassed=True,
             ),
         ),
         (
             {"a": itertools.cycle([True, True, False])},
             "a",
             "a",
-            Routes(
+            GatewayRoutes(
                 1,
                 0,
                 "API server a:6443 does not read configmaps through a gateway each time",
-                bypassed=True,
+                is_bypassed=True,
             ),
         ),
         (
             {"a": ALWAYS},
             "a",
             "ab",
-            Routes(
+            GatewayRoutes(
                 2,
                 1,
                 "1 of 2 API servers is up (a, b); if a host is gone for good, delete its identity Lease "
                 "in kube-system",
             ),
         ),
-        ({"a": ALWAYS}, "ab", "ab", Routes(2, 1, "API server b:6443 does not answer: away")),
+        ({"a": ALWAYS}, "ab", "ab", GatewayRoutes(2, 1, "API server b:6443 does not answer: away")),
         (
             {"a": ALWAYS},
             "a",
             "",
-            Routes(
+            GatewayRoutes(
                 1,
                 1,
                 "no API server has an identity Lease in kube-system, so nothing tells how many there are",
             ),
         ),
-        ({"": ALWAYS}, "", "a", Routes(1, 1)),
+        ({"": ALWAYS}, "", "a", GatewayRoutes(1, 1)),
     ],
     ids=[
         "all read through gateways",
@@ -95,7 +98,7 @@ def _gateways_report_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 async def test_every_api_server_is_known_to_read_through_a_gateway_or_is_named(
-    through: Mapping[str, Iterator[bool]], published: str, leased: str, expected: Routes
+    through: Mapping[str, Iterator[bool]], published: str, leased: str, expected: GatewayRoutes
 ) -> None:
     assert await ApiServers(through, published, leased).check() == expected
 
@@ -103,14 +106,14 @@ async def test_every_api_server_is_known_to_read_through_a_gateway_or_is_named(
 @pytest.mark.parametrize(("group", "plural"), [("", "nodes"), ("example.com", "widgets")])
 async def test_each_kind_of_resource_can_be_asked_for(group: str, plural: str) -> None:
     """Also what is not in a namespace, and what only an older version has."""
-    assert await ApiServers({"a": ALWAYS}).check(plural, group) == Routes(1, 1)
+    assert await ApiServers({"a": ALWAYS}).check(plural, group) == GatewayRoutes(1, 1)
 
 
 async def test_nobody_else_can_answer_for_an_api_server() -> None:
     """Who sees the key of one check cannot ask another API server for that of the next."""
     servers = ApiServers({"a": ALWAYS})
     for _ in range(2):
-        assert await servers.check() == Routes(1, 1)
+        assert await servers.check() == GatewayRoutes(1, 1)
     assert set(servers.probes.values()) == {8}
 
 
@@ -122,23 +125,25 @@ async def test_a_host_that_is_down_counts_until_what_is_named_is_deleted(up):
     servers.lease("b", age=timedelta(minutes=10))
     for plural, name in (("leases", "Lease apiserver-b"), ("pods", "Pod kube-apiserver-b")):
         routes = await servers.check()
-        assert (routes.api_servers, routes.bypassed) == (len(up) + 1, False)
+        assert (routes.api_servers, routes.is_bypassed) == (len(up) + 1, False)
         assert name in routes.fault
         del servers.objects[plural, "kube-system", name.split()[1]]
-    assert await servers.check() == Routes(len(up), len(up))
+    assert await servers.check() == GatewayRoutes(len(up), len(up))
 
 
 @pytest.mark.parametrize("flag", ["::", "fd00:0::A"])
 def test_a_host_that_publishes_another_text_than_its_flag_is_not_taken_for_down(flag):
-    pods = tuple(ServerPod(host, {"--advertise-address": host}) for host in ("fd00::1", flag))
-    assert not KnownServers(("[fd00::1]:6443", "[fd00::a]:6443"), ("a", "b"), pods, ()).missing
+    pods = tuple(ApiServerPod(host, {"--advertise-address": host}) for host in ("fd00::1", flag))
+    assert not KnownApiServers(
+        ("[fd00::1]:6443", "[fd00::a]:6443"), ("a", "b"), pods, ()
+    ).incomplete_reason
 
 
 async def test_the_lease_of_a_host_that_is_long_gone_is_not_counted() -> None:
     """Nothing deletes it where the last API server of an older release wrote it."""
     servers = ApiServers({"a": ALWAYS})
     servers.lease("b", age=timedelta(hours=2))
-    assert await servers.check() == Routes(1, 1)
+    assert await servers.check() == GatewayRoutes(1, 1)
 
 
 @pytest.mark.parametrize(
@@ -156,8 +161,8 @@ async def test_a_resource_that_the_api_does_not_serve_is_told(
     """Nobody could be asked for an object of it."""
     monkeypatch.setattr(Keyspace, "prefix", lambda *_: b"/registry/of/no/matter/")
     servers = ApiServers({"a": ALWAYS})
-    assert await servers.check(plural, group) == Routes(
-        1, 0, f"the API server serves no {name}", served=False
+    assert await servers.check(plural, group) == GatewayRoutes(
+        1, 0, f"the API server serves no {name}", is_resource_served=False
     )
 
 
@@ -166,7 +171,7 @@ async def test_an_operator_that_may_not_ask_says_so() -> None:
     servers = ApiServers({"a": ALWAYS, "b": ALWAYS}, "ab", "ab")
     servers.may_get = False
     fault = "the right to get and list configmaps named etcdmaint-probe is missing"
-    assert await servers.check() == Routes(2, 0, fault)
+    assert await servers.check() == GatewayRoutes(2, 0, fault)
 
 
 @pytest.mark.parametrize("through", [ALWAYS, NEVER])
@@ -182,14 +187,14 @@ async def test_no_right_is_missing_that_another_server_honours(monkeypatch, thro
     found = await ApiServers({"a": through, "b": ALWAYS}, "ab", "ab").check()
     assert found.fault.endswith("API server b:6443 refuses the probe")
     assert "right" not in found.fault
-    assert found.bypassed == (through is NEVER)
+    assert found.is_bypassed == (through is NEVER)
 
 
 async def test_a_server_that_rejects_the_token_is_named_and_no_right_is_asked_for(monkeypatch):
     """One host can have other keys for ServiceAccounts."""
     monkeypatch.setattr(One, "get", AsyncMock(side_effect=Forbidden("Unauthorized", status=401)))
     fault = "API server a:6443 does not accept the credentials"
-    assert await ApiServers({"a": ALWAYS}).check() == Routes(1, 0, fault)
+    assert await ApiServers({"a": ALWAYS}).check() == GatewayRoutes(1, 0, fault)
 
 
 @pytest.mark.parametrize(
@@ -215,7 +220,7 @@ async def test_a_server_that_answers_with_an_error_is_not_taken_for_down(
 
     monkeypatch.setattr(One, "get", only_b_passes)
     found = await ApiServers(dict.fromkeys("abc", ALWAYS), "abc", "abc").check()
-    assert (found.through_gateways, found.erring) == (1, erring)
+    assert (found.through_gateways, found.probe_got_error_response) == (1, erring)
 
 
 OVERRIDE = f"--etcd-servers-overrides=/pods#{GATEWAY}"
@@ -276,6 +281,6 @@ async def test_flags_that_the_next_upgrade_would_remove_are_named(
         data = {"ClusterConfiguration": configuration}
         api.put(CONFIG_MAPS, {"metadata": metadata, "data": data})
     put_pod(api, "a", f"--etcd-servers={servers}", OVERRIDE)
-    found = find_dropped(await read_kubeadm_settings(api), await server_pods(api))
+    found = why_upgrade_bypasses_gateways(await read_kubeadm_settings(api), await server_pods(api))
     assert found.startswith(told)
     assert bool(found) is bool(told)

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from etcdmaint.compression.frame import encode
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.kube.api_servers import cluster_identity
-from etcdmaint.kube.api_servers.cluster_identity import unproven_reason
+from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.storage.kube_system import stored_uid
 from tests.unit.kube.identity import UID, Reachable, protobuf
@@ -84,7 +84,7 @@ async def test_what_the_api_says_of_the_namespace_decides(answer: Any, reason: s
 
     cluster: Any = Reachable()
     api: Any = SimpleNamespace(get=get)
-    unproven = await unproven_reason(cluster, api, "/registry", timeout=1.0)
+    unproven = await why_not_proven_own_etcd(cluster, api, "/registry", timeout=1.0)
     assert bool(unproven) is bool(reason)
     assert reason in unproven
 
@@ -101,4 +101,4 @@ async def test_an_encrypted_etcd_is_proven_only_by_the_revision_of_an_identity_l
     leases = [{"metadata": {"name": "apiserver-a", "resourceVersion": each}} for each in versions]
     monkeypatch.setattr(cluster_identity, "identity_leases", AsyncMock(return_value=leases))
     monkeypatch.setattr(MemberClient, "range", FakeEtcd.range)
-    assert (await unproven_reason(etcd, None, "/registry", timeout=5) == "") is is_proven
+    assert (await why_not_proven_own_etcd(etcd, None, "/registry", timeout=5) == "") is is_proven

@@ -128,5 +128,5 @@ async def test_a_refusal_says_that_the_token_was_held_back(
 async def test_the_token_of_one_server_does_not_go_to_another_without_tls(tmp_path):
     access = await access_of(tmp_path, "https://api.invalid", TOKEN)
     async with serving(tmp_path, "http") as (url, headers):
-        await as_a_command(access.at(url))
+        await as_a_command(access.for_server(url))
     assert headers == [None]

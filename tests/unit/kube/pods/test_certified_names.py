@@ -9,7 +9,7 @@ import grpc
 import pytest
 from cryptography import x509
 
-from etcdmaint.kube.pods.credentials import certified_names, name_to_verify
+from etcdmaint.kube.pods.credentials import name_to_verify, server_certificate_names
 from tests.controlplane import certificates
 
 CA = certificates.CertificateAuthority()
@@ -34,7 +34,9 @@ async def test_both_libraries_accept_the_name(monkeypatch, host, names):
     monkeypatch.setattr(certificates, "_general_name", x509.DNSName)
     pair = CA.issue("server", names=names)
     reader = Mock(value=AsyncMock(return_value=pair.certificate))
-    name = name_to_verify(host, await certified_names(reader, Mock(key_at=AsyncMock())))
+    name = name_to_verify(
+        host, await server_certificate_names(reader, Mock(key_mounted_at=AsyncMock()))
+    )
     server = grpc.server(ThreadPoolExecutor(1))
     credentials = grpc.ssl_server_credentials([(pair.key, pair.certificate)])
     port = server.add_secure_port("127.0.0.1:0", credentials)

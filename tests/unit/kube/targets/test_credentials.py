@@ -14,7 +14,7 @@ from etcdmaint.errors import CredentialsUnavailable
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import SECRETS
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from etcdmaint.kube.targets.credentials import SecretData, make_login, make_tls, read_secret
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.kube.targets.objects import AUTHORITY, CA, PAIR, secret
@@ -26,7 +26,7 @@ async def test_a_secret_is_decoded_as_the_api_has_it() -> None:
     api = FakeApi()
     data = {"password": base64.b64encode(b"pw\n").decode(), "odd": "%%%"}
     api.put(SECRETS, {"metadata": {"name": "s"}, "data": data})
-    found = await read_secret(api, "ns", "s", if_denied="")
+    found = await read_secret(api, "ns", "s", advice_if_denied="")
     assert found.text("password") == "pw"
     with pytest.raises(CredentialsUnavailable, match="key odd: is empty"):
         found.require("odd")
@@ -35,7 +35,7 @@ async def test_a_secret_is_decoded_as_the_api_has_it() -> None:
 
 async def test_a_secret_that_is_not_there_is_named() -> None:
     with pytest.raises(CredentialsUnavailable, match="Secret ns/gone does not exist"):
-        await read_secret(FakeApi(), "ns", "gone", if_denied="")
+        await read_secret(FakeApi(), "ns", "gone", advice_if_denied="")
 
 
 @pytest.mark.parametrize(("status", "raised"), [(403, CredentialsUnavailable), (401, Forbidden)])
@@ -49,15 +49,15 @@ async def test_who_is_not_known_for_a_moment_does_not_blame_the_secret(
             raise Forbidden("no", status=status)
 
     with pytest.raises(raised):
-        await read_secret(Refusing(), "ns", "s", if_denied="")  # a stand-in of its shape
+        await read_secret(Refusing(), "ns", "s", advice_if_denied="")  # a stand-in of its shape
 
 
 def test_a_bundle_and_a_pair_make_tls() -> None:
     identity = secret(tls_crt=PAIR.certificate, tls_key=PAIR.key)
-    tls = make_tls(CA, identity=identity, server_name="etcd.example")
+    tls = make_tls(CA, client_secret=identity, server_name="etcd.example")
     assert tls.certificate == PAIR.certificate
     assert tls.server_name == "etcd.example"
-    assert make_tls(CA, identity=secret(ca_crt=b"ignored")).certificate is None
+    assert make_tls(CA, client_secret=secret(ca_crt=b"ignored")).certificate is None
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def test_what_is_wrong_is_said_with_secret_and_key(
     authority: SecretData, identity: SecretData | None, told: str
 ) -> None:
     with pytest.raises(CredentialsUnavailable) as refused:
-        make_tls(authority, identity=identity)
+        make_tls(authority, client_secret=identity)
     assert told in str(refused.value)
     assert "Secret ns/s" in str(refused.value)
     assert "hush" not in str(refused.value)
@@ -111,7 +111,7 @@ def test_a_password_that_is_none_is_refused(data: dict[str, bytes]) -> None:
 def test_keys_never_touch_the_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """By a memory file."""
     monkeypatch.setenv("TMPDIR", str(tmp_path))
-    make_tls(CA, identity=secret(tls_crt=PAIR.certificate, tls_key=PAIR.key))
+    make_tls(CA, client_secret=secret(tls_crt=PAIR.certificate, tls_key=PAIR.key))
     assert list(tmp_path.iterdir()) == []
 
 
@@ -129,6 +129,8 @@ async def test_the_operator_is_told_the_missing_right_and_the_charts_value():
     metadata = {"name": "etcd", "creationTimestamp": "2026-01-01T00:00:00Z"}
     api.put(ETCD_CONNECTIONS, {"metadata": metadata, "spec": spec})
     with pytest.raises(CredentialsUnavailable) as refused:
-        await Clusters(api, AddressMap()).find("ns", ClusterRef(name="etcd", kind="EtcdConnection"))
+        await TargetFinder(api, AddressMap()).find(
+            "ns", ClusterRef(name="etcd", kind="EtcdConnection")
+        )
     assert str(refused.value).startswith(f"Secret ns/ca may not be read: {refusal}. ")
     assert "add ns to the Helm chart's value secretNamespaces" in str(refused.value)

@@ -14,7 +14,7 @@ from etcdmaint.kube.client import Forbidden, Unavailable
 from etcdmaint.kube.pods.volume import CLAIMS
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS, PODS
 from etcdmaint.kube.targets import pod_hosts
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from etcdmaint.kube.targets.cozystack import read_cluster
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.kube.targets import objects
@@ -29,7 +29,7 @@ class Scene(FakeApi):
     def __init__(self):
         super().__init__()
         self.gets, self.faults, self.members = [], {}, []
-        self.clusters = Clusters(self, AddressMap(), clock=self.clock)
+        self.clusters = TargetFinder(self, AddressMap(), clock=self.clock)
 
     async def get(self, resource, namespace, name, **_):
         self.gets.append((resource.plural, namespace, name))
@@ -192,14 +192,14 @@ async def test_members_on_hosts_cost_no_request(scene):
 async def test_the_pods_are_read_every_five_minutes_and_for_other_members(scene):
     scene.run(kamaji("etcd-0"))
     hosts = await scene.hosts()
-    await asyncio.gather(hosts.read_new(scene.members), hosts.refresh(scene.members))
+    await asyncio.gather(hosts.read_if_members_changed(scene.members), hosts.refresh(scene.members))
     for _ in range(20):
         scene.clock.time += 30
-        await hosts.read_new(scene.members)
+        await hosts.read_if_members_changed(scene.members)
         await hosts.refresh(scene.members)
     assert len(scene.gets) == 3 * 2
     scene.run(kamaji("etcd-1", "1Gi"))
-    await hosts.read_new(scene.members[1:])
+    await hosts.read_if_members_changed(scene.members[1:])
     assert sizes(hosts) == {2: (1, 8)}
 
 

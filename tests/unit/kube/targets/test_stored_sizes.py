@@ -7,7 +7,7 @@ from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.health.room.disk import volume_of
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.kube.targets.objects import cluster
 
@@ -18,7 +18,7 @@ async def find(field):
     created = "2026-01-01T00:00:00Z"
     api.put(ETCD_CONNECTIONS, cluster(spec=spec, status={}, metadata__creationTimestamp=created))
     ref = ClusterRef.model_validate({"kind": "EtcdConnection", "name": "c"})
-    return await Clusters(api, AddressMap()).find("n", ref)
+    return await TargetFinder(api, AddressMap()).find("n", ref)
 
 
 async def test_a_volume_size_without_a_unit_leaves_the_connection_usable():

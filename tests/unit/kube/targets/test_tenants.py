@@ -13,7 +13,7 @@ from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import Header, KeyValue, RangeResult
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS, ObjectRef
 from etcdmaint.kube.targets import own_etcd
-from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.kube.targets.clusters import TargetFinder
 from etcdmaint.kube.targets.credentials import make_login, make_tls
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.kube.targets.objects import CA, PAIR, cluster, member, secret
@@ -58,7 +58,7 @@ async def test_only_an_allowed_namespace_may_use_it(kind, allowed):
             metadata__creationTimestamp="2026-01-01T00:00:00Z",
         ),
     )
-    clusters = Clusters(api, AddressMap(), frozenset({allowed}))
+    clusters = TargetFinder(api, AddressMap(), frozenset({allowed}))
     target = await clusters.find("n", ClusterRef.model_validate({"kind": kind, "name": "c"}))
     with refused(allowed != "n"):
         if check := target.access.check_member:
@@ -70,7 +70,7 @@ async def test_credentials_count_only_if_etcd_needs_them(needs, monkeypatch):
     monkeypatch.setattr(own_etcd, "MemberClient", OwnEtcd)
     monkeypatch.setattr(OwnEtcd, "needs", needs)
     access = Access(
-        tls=make_tls(CA, identity=secret(tls_crt=PAIR.certificate, tls_key=PAIR.key)),
+        tls=make_tls(CA, client_secret=secret(tls_crt=PAIR.certificate, tls_key=PAIR.key)),
         login=make_login(secret(password=b"pw"), user="root"),
     )
     check = own_etcd.OwnEtcdCheck(ObjectRef(ETCD_CONNECTIONS, "n", "c", "u"), access, 1)

@@ -76,6 +76,6 @@ async def test_a_policy_counts_only_if_its_binding_denies(action):
 async def test_a_brake_is_enforced_only_if_every_api_server_denies(answers, enforced):
     servers = {f"{host}:6443": creating(each) for host, each in zip("ab", answers, strict=True)}
     published = {"ports": [{"port": 6443}], "endpoints": [{"addresses": ["a", "b"]}]}
-    api = Mock(get=AsyncMock(return_value=published), at=servers.get)
+    api = Mock(get=AsyncMock(return_value=published), for_server=servers.get)
     brakes = AutomaticBrakes(Mock(api=api, clock=FakeClock()), Mock())
     assert await brakes.is_enforced(BRAKE) is enforced

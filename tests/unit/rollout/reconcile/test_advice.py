@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.api.compression import GatewaysStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import ClusterNotFound
-from etcdmaint.kube.api_servers.refused_probe import refusal_of
+from etcdmaint.kube.api_servers.refused_probe import refused_probe_message
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.rollout.published_policy import read_version
 from etcdmaint.rollout.reconcile.actions import Action
@@ -117,7 +117,7 @@ def test_ready_names_a_step_that_works_on_this_cluster(facts, reason, step):
 
 @pytest.mark.parametrize("result", ["", "; gateways go on compressing pods"])
 def test_a_refused_probe_sends_nobody_to_the_flags_of_api_servers(result):
-    fault = refusal_of("pods") + result
+    fault = refused_probe_message("pods") + result
     refused = {"gateways_converged": Condition(False, "NotThroughGateways", fault)}
     seen = replace(APPLIED, **gateways(through=0) | refused)
     ready = decide(seen).report.conditions["Ready"]

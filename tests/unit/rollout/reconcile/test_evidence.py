@@ -12,7 +12,7 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition, set_conditions
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.kube.api_servers.gateway_routes import Routes
+from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.rollout.migration.room import FITS
 from etcdmaint.rollout.plan import MigrationPlan
 from etcdmaint.rollout.reconcile.actions import Action
@@ -99,13 +99,13 @@ async def test_survives_upgrade_is_unknown_without_the_settings_of_kubeadm():
 @pytest.mark.parametrize(
     ("routes", "ready"),
     [
-        (Routes(2, 2), True),
-        (Routes(2, 2, "the next upgrade removes the flags"), True),
-        (Routes(2, 1, "past", direct=("new",)), True),
-        (Routes(2, 0, "the CRD is gone", served=False), True),
-        (Routes(2, 1, "past", direct=("old",)), False),
-        (Routes(2, 1, "one is down"), None),
-        (Routes(fault="they may not be listed"), None),
+        (GatewayRoutes(2, 2), True),
+        (GatewayRoutes(2, 2, "the next upgrade removes the flags"), True),
+        (GatewayRoutes(2, 1, "past", bypassing_addresses=("new",)), True),
+        (GatewayRoutes(2, 0, "the CRD is gone", is_resource_served=False), True),
+        (GatewayRoutes(2, 1, "past", bypassing_addresses=("old",)), False),
+        (GatewayRoutes(2, 1, "one is down"), None),
+        (GatewayRoutes(fault="they may not be listed"), None),
     ],
 )
 def test_frames_are_readable_only_if_every_api_server_is_new_or_behind_a_gateway(routes, ready):

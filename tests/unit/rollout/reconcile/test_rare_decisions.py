@@ -121,7 +121,7 @@ async def test_an_api_server_that_is_not_ready_has_loaded_nothing():
             raise Unavailable("starting")
         return ""
 
-    server = await fleet.read_server(Mock(at=lambda _: AsyncMock(text=text)), "a")
+    server = await fleet.read_server(Mock(for_server=lambda _: AsyncMock(get_text=text)), "a")
     assert (server.loaded, fleet.has_policy(server, FILE.policy)) == (None, False)
 
 
@@ -135,7 +135,7 @@ def observer(monkeypatch):
         "probes_seen",
     ):
         monkeypatch.setattr(fleet, name, AsyncMock())
-    return fleet.FleetObserver(Mock(at=lambda _: AsyncMock()), FakeClock(), 600)
+    return fleet.FleetObserver(Mock(for_server=lambda _: AsyncMock()), FakeClock(), 600)
 
 
 async def test_api_servers_are_asked_again_after_a_fault_a_restart_and_a_while(observer):
@@ -154,7 +154,7 @@ async def test_api_servers_are_asked_again_after_a_fault_a_restart_and_a_while(o
 async def test_an_api_server_that_compresses_behind_a_gateway_has_not_converged(
     observer, file, probes, reason
 ):
-    observer.fleet, fleet.probes_seen.return_value = servers(file), probes
+    observer.fleet, fleet.send_and_count_probes.return_value = servers(file), probes
     assert (await observer.converged(None, "/registry", FILE.policy)).reason == reason
 
 

@@ -61,7 +61,7 @@ def cluster(monkeypatch):
 
 @pytest.mark.parametrize("seen", [99, 0], ids=["proven", "bypassed"])
 async def test_each_check_of_the_routes_lists_once_and_only_the_first_from_etcd(cluster, seen):
-    api_servers.probes_seen.return_value = seen
+    api_servers.send_and_count_probes.return_value = seen
     for cluster.clock.time in (0, 30, EVERY + 30):
         assert bool(await cluster.fault()) is not bool(seen)
     assert sorted(cluster.lists) == sorted(["leases", "endpointslices", "pods"] * 3)
@@ -95,11 +95,11 @@ async def test_a_deleted_pod_does_not_count_although_the_cache_lags(cluster):
 
 
 async def test_no_proof_begins_while_the_cache_hides_an_api_server_that_is_down(cluster):
-    api_servers.probes_seen.return_value = 0
+    api_servers.send_and_count_probes.return_value = 0
     assert await cluster.fault()
     await cluster.freeze()
     cluster.run("b")
-    api_servers.probes_seen.return_value = 99
+    api_servers.send_and_count_probes.return_value = 99
     for _ in range(2):
         assert "1 of 2" in await cluster.fault()
 
@@ -121,9 +121,9 @@ def without_cache(cluster, broken, unselected=None):
 async def test_a_bypass_is_seen_although_the_cache_of_pods_does_not_say_why_it_fails(cluster):
     without_cache(cluster, PODS, MaybeUnreadable("illegal base64 data", status=500))
     assert "illegal base64" in await cluster.fault()
-    api_servers.probes_seen.return_value = 0
+    api_servers.send_and_count_probes.return_value = 0
     await cluster.fault()
-    assert cluster.checker.routes["configmaps"].bypassed
+    assert cluster.checker.routes["configmaps"].is_bypassed
 
 
 async def test_a_cache_that_only_starts_changes_no_result(cluster):
