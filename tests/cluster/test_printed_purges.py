@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from etcdmaint.purge.safety.disposable import ROWS, TABLE
+from etcdmaint.purge.safety.disposable import DISPOSABLE_KINDS, RULE_BY_RESOURCE
 from tests.etcd.commandline import endpoints
 from tests.unit.diagnosis.owner_trees import Forest, follow
 
@@ -70,7 +70,9 @@ def cure(site, etcdmaint, diagnose):
 
 def test_each_row_of_the_table_has_an_incident():
     kinds = ["Secret", *(kind for *_, some in INCIDENTS for kind in some.split())]
-    assert {ROWS[KINDS[kind].group, KINDS[kind].plural] for kind in kinds} == set(TABLE)
+    assert {RULE_BY_RESOURCE[KINDS[kind].group, KINDS[kind].plural] for kind in kinds} == set(
+        DISPOSABLE_KINDS
+    )
 
 
 @pytest.mark.parametrize(("write", "is_full", "kinds"), INCIDENTS)

@@ -12,11 +12,11 @@ from etcdmaint.compaction.election import wait_for_compaction
 from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
-from etcdmaint.protection.brakes.decision import line
-from etcdmaint.protection.brakes.flood import Flood, Source
-from etcdmaint.protection.early_compaction.backend import Backends
+from etcdmaint.protection.brakes.decision import braking_threshold
+from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
+from etcdmaint.protection.early_compaction.backend import BackendMetrics
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
+from etcdmaint.protection.protector import AllowedActions, Protector, rescue_dependencies
 from etcdmaint.protection.rescue.progress import LoggedProgress
 from etcdmaint.storage.room import value_sizes
 from tests.cluster.operators import until
@@ -49,7 +49,7 @@ class Store:
     def __init__(self, etcd, cluster, writer):
         (self.member,), self.cluster, self.writer = etcd.members, cluster, writer
         self.etcd = etcd
-        self.clock, self.allowed, self.due = SkippingClock(), Protection(Retention(75, 10)), 0.0
+        self.clock, self.allowed, self.due = SkippingClock(), AllowedActions(Retention(75, 10)), 0.0
         deps = rescue_dependencies(None, LoggedProgress("a"), self.clock, asyncio.Event(), Timing())
         self.protector = Protector(deps, AsyncMock(return_value=None), ClusterClient.connect)
 
@@ -126,7 +126,7 @@ async def test_the_regular_compaction_has_room_also_if_the_objects_are_deleted_m
 async def test_a_quota_that_really_is_small_ends_no_worse_than_its_twin(etcd_cluster_factory):
     """Without protection, the regular compaction fills it. With protection, nothing fills it before."""
     async with started(etcd_cluster_factory, scale.unscaled()) as twin:
-        twin.allowed = Protection()
+        twin.allowed = AllowedActions()
         assert twin.compact_regularly(await twin.flood(0.4)) > 1
     async with started(etcd_cluster_factory, scale.unscaled()) as store:
         await store.flood(0.4)
@@ -157,15 +157,15 @@ async def test_the_compaction_of_another_client_shows_from_its_start_to_its_end(
     etcd_cluster_factory,
 ):
     async with started(etcd_cluster_factory, scale.slow(5, keys=40), old=0) as store:
-        member, backends = store.member, Backends(store.clock)
+        member, backends = store.member, BackendMetrics(store.clock)
 
         async def is_copying():
             async with asyncio.timeout(60):
                 while True:
                     store.clock.skipped += 15
                     await backends.read(store.cluster, [member.id])
-                    if backends.visible:
-                        return backends.is_copying(member.id)
+                    if backends.has_readings:
+                        return backends.is_or_was_just_compacting(member.id)
 
         head = max(member.gateway.put(b"a", b"") for _ in range(40))
         assert not await is_copying()
@@ -181,10 +181,16 @@ def test_large_objects_up_to_the_brakes_line_can_be_compacted_with_the_advised_b
     etcd_cluster_factory,
 ):
     """It stands for objects of 1 MB at 2 GiB. bench_flood has etcd's default batch, at that size."""
-    quota, flood = 64 << 20, Flood(Source("reports"), 10**6, 0, 2 << 30, mean=10**6)
+    quota, flood = (
+        64 << 20,
+        Flood(FloodOrigin("reports"), 10**6, 0, 2 << 30, mean_object_bytes=10**6),
+    )
     flags = ["--compaction-batch-limit=12", "--backend-batch-limit=1"]
     (member,) = etcd_cluster_factory(size=1, extra_arguments=flags).members
-    pick, braked_at = random.Random(1), line(1e-5, 163, flood.copied / flood.quota)
+    pick, braked_at = (
+        random.Random(1),
+        braking_threshold(1e-5, 163, flood.bytes_copied_by_compaction / flood.quota),
+    )
     with BulkWriter(member.gateway) as writer:
         while (status := member.status()).db_size < braked_at * quota:
             writer.put([b"/reports/%d" % status.revision], bytes(250_000))
@@ -200,7 +206,7 @@ async def test_expired_events_go_in_steps_that_fit_and_only_those_are_probed(
 ):
     async with started(etcd_cluster_factory, scale.unscaled(), old=0) as store:
         expire_events_between_secrets(store.etcd, 0.83, leases)
-        before, store.allowed = len(compactions(store.member)), Protection(Retention(1, 1, 5))
+        before, store.allowed = len(compactions(store.member)), AllowedActions(Retention(1, 1, 5))
         await store.renew(1)
         asked = store.compact_requests()
         await store.renew(8)
@@ -214,7 +220,7 @@ async def test_expired_events_go_in_steps_that_fit_and_only_those_are_probed(
 async def test_history_does_not_pile_up_behind_a_bulk_deletion(etcd_cluster_factory):
     """No other compactor passes it. Its Events lie far from the Secrets, which a sample cannot show."""
     async with started(etcd_cluster_factory, scale.unscaled(), old=0.8) as store:
-        gateway, store.allowed = store.member.gateway, Protection(Retention(1, 1, 5))
+        gateway, store.allowed = store.member.gateway, AllowedActions(Retention(1, 1, 5))
         for number in range(200):
             store.writer.put([b"/registry/events/%d" % number], b"e")
         gateway.compact(store.member.status().revision)

@@ -4,7 +4,7 @@ import pytest
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.etcd.target import Target
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.sampler import ClusterSampler
 from tests.etcd.compacting import connect
 from tests.sampling import soak
 
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.etcd
 async def test_a_restore_is_noticed_and_writes_and_crashes_are_not(
     etcd_cluster_factory, tmp_path, version, flags
 ):
-    cluster, sampler = etcd_cluster_factory(size=1, version=version), Sampler(SystemClock())
+    cluster, sampler = etcd_cluster_factory(size=1, version=version), ClusterSampler(SystemClock())
     (member,) = cluster.members
 
     async def restores_after(writes):
@@ -24,7 +24,7 @@ async def test_a_restore_is_noticed_and_writes_and_crashes_are_not(
             member.gateway.put(b"key", b"value")
         async with await connect(cluster) as client:
             await sampler.sample(client, Target(seeds=()), everyone=False)
-        return sampler.restores
+        return sampler.restore_count
 
     assert [await restores_after(n) for n in (0, 200)] == [0, 0]
     member.kill()

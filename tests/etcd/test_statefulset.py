@@ -186,14 +186,14 @@ def test_a_rescue_begins_again_after_pods_that_are_back_at_once(
     hosting, etcd_cluster_factory, etcdmaint, monkeypatch, state, code
 ):
     host(hosting, etcd_cluster_factory(size=1), livenessProbe=HEALTH)
-    look = Rescue.look
+    preview = Rescue.preview
 
     async def cut_off(_):
-        monkeypatch.setattr(Rescue, "look", look)
+        monkeypatch.setattr(Rescue, "preview", preview)
         hosting.state("etcd-0", state)
         raise ConnectionLost("the connection broke")
 
-    monkeypatch.setattr(Rescue, "look", cut_off)
+    monkeypatch.setattr(Rescue, "preview", cut_off)
     assert etcdmaint("rescue", "--yes", FLAG).code == code
 
 

@@ -21,7 +21,7 @@ from etcdmaint.etcd.types import Header, Member, MemberStatus
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.early_compaction import prevention
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.sampler import ClusterSampler
 from tests.life.virtual.loop import VirtualLoop
 
 QUOTA, MIB = 2 << 30, 1 << 20
@@ -148,7 +148,7 @@ class _Etcd:
         self.release()
         self.compactions, self._seconds = self.compactions + 1, self._seconds + seconds
 
-    async def hold_round(self, _cluster, _member, revision, *_):
+    async def start_compaction(self, _cluster, _member, revision, *_):
         await asyncio.sleep(0.5)
         self.running = asyncio.create_task(self._compact(self.compacted, revision))
         self.compacted = revision
@@ -213,14 +213,16 @@ async def _protect(etcd):
         stop=asyncio.Event(),
         is_wanted=None,
     )
-    early = prevention.Prevention(deps, Sampler(etcd), mock.Mock(check=answer))
+    early = prevention.EarlyCompactionDriver(
+        deps, ClusterSampler(etcd), mock.Mock(check_before_compaction=answer)
+    )
     early.compactor = etcd
-    early.contents = SimpleNamespace(
+    early.value_sizes = SimpleNamespace(
         latest=etcd.values,
         values=values,
         live_bytes=values,
         is_sampled=True,
-        history_in=lambda in_use: in_use - etcd.values.total_bytes,
+        history_bytes_in=lambda in_use: in_use - etcd.values.total_bytes,
     )
     target = Target(seeds=(), measure_disk=etcd.measure_disk if etcd.scene.known else None)
     with mock.patch.multiple(
@@ -234,7 +236,9 @@ async def _protect(etcd):
         while True:
             await early.sample(etcd, target)
             await early.compact(etcd, target, Retention(75, 10), answer)
-            await asyncio.sleep(0.1 if early.is_behind else early.growth.pause(15))
+            await asyncio.sleep(
+                0.1 if early.needs_next_step_at_once else early.growth.seconds_until_next_sample(15)
+            )
 
 
 async def _play(scene, protected):

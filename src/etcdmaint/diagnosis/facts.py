@@ -36,8 +36,8 @@ from etcdmaint.health.identity import ClusterIdentity
 from etcdmaint.health.leadership.distance import DistantLeader
 from etcdmaint.health.leadership.leases import LeaseSample
 from etcdmaint.host.installer import EtcdInstaller
-from etcdmaint.purge.candidates.disposal import Disposal
-from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.purge.candidates.disposal import DisposableShare
+from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.purge.candidates.submitters import WorkflowRuns
 from etcdmaint.purge.candidates.undeletable import Undeletable
 from etcdmaint.quantities import format_size
@@ -105,13 +105,13 @@ class Evidence:
     """Whether `objects` counts only those of a sample."""
     other_writers: tuple[str, ...] = ()
     """Those that often wrote in the same second as `writer`, so that the writes may be theirs."""
-    kin: Kin | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    kin: Subgroup | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
     """The subgroup with most of their bytes: objects that share an owner, a finished phase or a name prefix."""
     may_have_finalizers: bool = field(
         default=True, compare=False, repr=False, metadata={"shown": False}
     )
     """False if a sample has shown that nine tenths of them have none."""
-    disposal: Disposal | None = field(
+    disposal: DisposableShare | None = field(
         default=None, compare=False, repr=False, metadata={"shown": False}
     )
     """How much of the group a sample has shown to be disposable; None without one."""
@@ -154,7 +154,7 @@ class Evidence:
             f"{'at least ' if self.sampled else ''}{self.objects} object{'s' if self.objects > 1 else ''}",
             "deleted" if self.is_deleted else f"by {self.who}" if self.writer else "",
             "by many writers" if self.has_many_writers else "",
-            f"mostly {self.kin.of('objects')}" if self.kin else "",
+            f"mostly {self.kin.describe('objects')}" if self.kin else "",
         ]
         return f"{self.place}: {', '.join(filter(None, parts))}"
 

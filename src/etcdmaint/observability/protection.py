@@ -6,7 +6,7 @@ object.
 *Quota protection* compacts early when history would fill etcd, and *rescues* an etcd that is full anyway. It is
 *on hold* when it lets etcd fill, to spare the raft log. An *incident* is an entry of `status.incidents`. A
 *flood* is new objects of one resource that take live data towards the quota. A *brake* denies new objects of
-one resource for a while. `Protector` carries out the protection, and its `Sampler` has the latest measurements
+one resource for a while. `Protector` carries out the protection, and its `ClusterSampler` has the latest measurements
 of the members.
 """
 
@@ -27,7 +27,7 @@ from etcdmaint.observability import metrics
 from etcdmaint.observability.reclaimed import show_reclaimed
 from etcdmaint.protection.brakes.flood import Flood
 from etcdmaint.protection.protector import Protector
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.sampler import ClusterSampler
 
 _last_brakes: dict[tuple[str, ...], tuple[BrakeScope, datetime]] = {}
 
@@ -36,9 +36,9 @@ def show_protection(protector: Protector, condition: Condition, *labels: str) ->
     """Show whether the protection can act, when it last did, and its latest incident of each cause."""
     metrics.PROTECTION_ENABLED.show(True, *labels)
     metrics.PROTECTION_READY.show(condition.status is not False, *labels, condition.reason)
-    metrics.PROTECTION_HOLDS.show(protector.holds, *labels)
+    metrics.PROTECTION_HOLDS.show(protector.is_on_hold_near_quota, *labels)
     sampler = protector.sampler
-    has_majority = 2 * len(sampler.voters) > len(sampler.observation.voters)
+    has_majority = 2 * len(sampler.working_voter_ids) > len(sampler.observation.voters)
     metrics.PROTECTION_MAJORITY.show(has_majority, *labels)
     if labels in _last_brakes:
         scope, set_at = _last_brakes[labels]
@@ -84,7 +84,7 @@ def mark_brake(scope: BrakeScope, now: datetime, *labels: str) -> None:
 
 
 def show_volumes(
-    sampler: Sampler,
+    sampler: ClusterSampler,
     volumes: Volumes,
     *labels: str,
     pages: Mapping[int, MemberMetrics | None] | None,
@@ -99,7 +99,7 @@ def show_volumes(
             metrics.MEMBER_VOLUME_USAGE.show(disk.usage, *labels, format_id(member_id))
 
 
-def show_sizes(sampler: Sampler, cluster: ClusterClient | None, *labels: str) -> None:
+def show_sizes(sampler: ClusterSampler, cluster: ClusterClient | None, *labels: str) -> None:
     """Show the sizes, quotas and alarms of the latest samples."""
     reachable = cluster is not None and len(sampler.sizes) >= len(cluster.members)
     metrics.CLUSTER_REACHABLE.show(reachable, *labels)

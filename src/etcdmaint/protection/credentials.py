@@ -39,12 +39,16 @@ class CredentialCheck:
         self._due = math.inf
 
     async def obstacle(
-        self, cluster: ClusterClient, target: Target, answering: Collection[int], spare: float
+        self,
+        cluster: ClusterClient,
+        target: Target,
+        answering_member_ids: Collection[int],
+        spare_seconds: float,
     ) -> Condition | None:
         """Return why a new connection fails, or None.
 
-        `answering` are the IDs of the members that answer. It connects only if its timeout fits into the
-        `spare` seconds, so that the next sample is not delayed.
+        `answering_member_ids` are the IDs of the members that answer. It connects only if its timeout fits into the
+        `spare_seconds` seconds, so that the next sample is not delayed.
         """
         access = target.access
         now = self._clock.monotonic()
@@ -60,9 +64,9 @@ class CredentialCheck:
                 "A rescue or any other new connection needs a valid one."
             )
             return Condition(False, TLSFailed.reason, why)
-        if now >= self._due and spare >= self._timeout:
+        if now >= self._due and spare_seconds >= self._timeout:
             # Give the dialler the present members, as the protector does before a rescue.
-            self._dialler.remember(cluster, target, answering)
+            self._dialler.remember(cluster, target, answering_member_ids)
             self._fault = await self._connect(target)
             self._due = self._clock.monotonic() + (_RETRY if self._fault else _INTERVAL)
         if self._fault is None:

@@ -15,7 +15,7 @@ from etcdmaint.api import stored_text
 from etcdmaint.api.protection import Incident, IncidentType
 from etcdmaint.quantities import format_duration, rough_duration
 
-MOST_INCIDENTS = 5
+MAX_INCIDENTS = 5
 RESCUED = "Rescued"
 """How the action of a rescue begins. It replaces what other replicas said while they waited."""
 SERIES_GAP = timedelta(minutes=5)
@@ -70,10 +70,12 @@ def with_incident(known: Sequence[Incident], news: Incident, now: datetime) -> t
     )
     incidents = [each for each in known if each not in overlapping] + [joined]
     incidents.sort(key=lambda each: (not _is_misdated(each, now), each.last_seen_at))
-    return tuple(incidents[-MOST_INCIDENTS:])
+    return tuple(incidents[-MAX_INCIDENTS:])
 
 
-def news_in(incidents: Sequence[Incident], known: Sequence[Incident]) -> list[Incident]:
+def incidents_with_new_action(
+    incidents: Sequence[Incident], known: Sequence[Incident]
+) -> list[Incident]:
     """Return the incidents whose action is not known yet."""
     return [
         each
@@ -82,7 +84,7 @@ def news_in(incidents: Sequence[Incident], known: Sequence[Incident]) -> list[In
     ]
 
 
-def describe(incident: Incident) -> str:
+def describe_incident(incident: Incident) -> str:
     """Return the sentences of an Event or a log line."""
     sentences = ["etcd was about to reach its quota."]
     if incident.type is IncidentType.NO_SPACE:

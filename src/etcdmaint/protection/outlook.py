@@ -37,7 +37,7 @@ _VALUES = tuple(1 << n for n in range(10, 21))
 _RATES = tuple(1 << n for n in range(20, 25))
 
 
-def outlook(target: Target, observation: ClusterStatus) -> str:
+def describe_outlook(target: Target, observation: ClusterStatus) -> str:
     """Return the sentence, or "" if no member has answered, or none has a quota."""
     statuses = [status for _, status in observation.voter_statuses()]
     quotas = [member_sizes(target, observation, each.header.member_id).quota for each in statuses]

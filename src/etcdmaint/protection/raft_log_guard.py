@@ -46,7 +46,7 @@ from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.health.survey import METRICS_SECONDS
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.protection.recent_writes import PastWrites, RecentWrites, read_past_writes
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.sampler import ClusterSampler
 from etcdmaint.protection.unknown_sizes import UnknownSizes, unknown_sizes
 
 # Seconds between two readings, and after one has failed.
@@ -54,7 +54,7 @@ _INTERVAL = 1.0
 _RETRY = 10.0
 # Seconds. A busy member misses a reading now and then, and that must not begin a hold.
 _READING_MAX_AGE = 600.0
-# Seconds for which a hold stays in force without a new `check`, as between two early compactions.
+# Seconds for which a hold stays in force without a new `check_before_compaction`, as between two early compactions.
 _HOLD_MAX_AGE = 60.0
 # Seconds after which a hold for an unknown size is decided anew, although that size is still unknown.
 _UNSTORED_MAX_AGE = 30.0
@@ -68,18 +68,18 @@ class RaftLogGuard:
     The caller adds each sample to `writes`. It also sets `cause`, the largest recent writer, so that the hold's
     message can name it.
 
-    While etcd accepts writes, the caller repeats `follow`, and calls `check` before each early compaction. A
-    hold from `check` lapses after a minute unless it is confirmed. Under NOSPACE the caller repeats
-    `check_when_full`, whose hold lasts until `follow` runs again.
+    While etcd accepts writes, the caller repeats `end_outdated_hold`, and calls `check_before_compaction` before each early compaction. A
+    hold from `check_before_compaction` lapses after a minute unless it is confirmed. Under NOSPACE the caller repeats
+    `check_when_full`, whose hold lasts until `end_outdated_hold` runs again.
     """
 
-    def __init__(self, clock: Clock, sampler: Sampler) -> None:
+    def __init__(self, clock: Clock, sampler: ClusterSampler) -> None:
         self.cause: IncidentCause | None = None
         self.writes = RecentWrites()
         self._clock = clock
         self._sampler = sampler
         self._due: dict[int, float] = {}
-        # Each with its time, and with `writes.total` at that time.
+        # Each with its time, and with `writes.total_bytes` at that time.
         self._readings: dict[int, tuple[float, float, MemberMetrics]] = {}
         self._hold: Overload | None = None
         self._fields = SettingNames()
@@ -105,13 +105,13 @@ class RaftLogGuard:
         )
         return Condition(False, NotProtected.HOLDS if overload is ANY_OVERLOAD else reason, why)
 
-    def follow(self) -> None:
+    def end_outdated_hold(self) -> None:
         """While etcd accepts writes: end an outdated hold."""
         if self._is_left_full or self._clock.monotonic() - self._checked_at >= _HOLD_MAX_AGE:
             self._hold = None
             self._is_left_full = False
 
-    async def check(
+    async def check_before_compaction(
         self, cluster: ClusterClient, member: MemberClient, target: Target, fill: NextFill
     ) -> Condition | None:
         """Before an early compaction: return the `hold` if a member cannot take the `fill` that it allows."""
@@ -154,7 +154,9 @@ class RaftLogGuard:
         is_final = self._is_left_full and not (self._hold and self._hold.size_is_unknown)
         if is_final and (tickets.hold_is_recorded or not tickets.count):
             return self.hold
-        sizes = sizes_for_fill(self._sampler.believed(target), self._sampler.observation)
+        sizes = sizes_for_fill(
+            self._sampler.without_disproved_settings(target), self._sampler.observation
+        )
         quota = smallest_quota(each.quota for each in sizes)
         limit = HEADROOM_LIMIT * quota
         is_locked = tickets.held and not takes_over
@@ -207,12 +209,12 @@ class RaftLogGuard:
         for member_id, (at, total, metrics) in self._readings.items():
             if at > since and member_id in self._sampler.sizes:
                 readings[member_id] = metrics
-                unread = max(unread, self.writes.total - total)
+                unread = max(unread, self.writes.total_bytes - total)
         # What was written after a reading is not in it, so it counts with the fill.
         fill = replace(fill, writes=fill.writes + int(unread))
         observation = replace(self._sampler.observation, metrics=readings)
-        # `believed` drops a stated volume size that is smaller than etcd's file, and so must be wrong.
-        target = self._sampler.believed(target)
+        # `without_disproved_settings` drops a stated volume size that is smaller than etcd's file, and so must be wrong.
+        target = self._sampler.without_disproved_settings(target)
         self._fields = target.setting_names
         # The sampler keeps the /metrics that show a quota for longer than `readings` does.
         sizes = sizes_for_fill(target, self._sampler.observation)
@@ -223,18 +225,18 @@ class RaftLogGuard:
             return next(iter(overloads(target, observation, quota, fill, writer)), None)
 
         sampled = self.writes.writer.entry_bytes
-        if self.writes.is_watched:
+        if self.writes.has_seen_filling_writes:
             return first(sampled)
         # The history is read only if entries of an unknown size would not fit.
         if first(None) is None and first(sampled) is None:
             return None
         if self._clock.monotonic() - self._past_read_at > _PAST_MAX_AGE:
             # A compaction of the full etcd drops the history, and the writer is still the same.
-            if (read := await read_past_writes(member)).latest:
+            if (read := await read_past_writes(member)).latest_bytes_per_revision:
                 self._past = read
             self._past_read_at = self._clock.monotonic()
         in_use = max(each.db_size_in_use for each in sizes)
-        past = self._past.entry(in_use, live, quota)
+        past = self._past.raft_entry_bytes(in_use, live, quota)
         return first(max(filter(None, (sampled, past)), default=None))
 
     async def _read_metrics(self, cluster: ClusterClient) -> None:
@@ -248,7 +250,7 @@ class RaftLogGuard:
         for member_id, metrics in zip(due_members, responses, strict=True):
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
             if metrics:
-                self._readings[member_id] = now, self.writes.total, metrics
+                self._readings[member_id] = now, self.writes.total_bytes, metrics
 
 
 async def _store(member: MemberClient, tickets: Tickets, timeout: float) -> bool:

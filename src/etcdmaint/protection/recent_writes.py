@@ -41,10 +41,10 @@ class _Mean:
 
 
 class RecentWrites:
-    """Follows the samples of one cluster. `is_watched` says whether they show the writes that fill it."""
+    """Follows the samples of one cluster. `has_seen_filling_writes` says whether they show the writes that fill it."""
 
     def __init__(self) -> None:
-        self.is_watched = False
+        self.has_seen_filling_writes = False
         self._revision_size = _Mean()
         self._entries_of_a_revision = _Mean()
         self._rate = _Mean()
@@ -57,7 +57,7 @@ class RecentWrites:
         self._written = deque[tuple[float, float]]()
 
     @property
-    def total(self) -> float:
+    def total_bytes(self) -> float:
         """The bytes that clients have stored since the first sample."""
         return self._written[-1][1] if self._written else 0.0
 
@@ -87,8 +87,8 @@ class RecentWrites:
     ) -> None:
         """Take a sample of a member, with its latest /metrics.
 
-        Clients have stored `total` bytes since the first sample, and store `rate` bytes a second.
-        `is_extrapolated`: `total` has grown by an earlier rate. If the writes have stalled meanwhile, as in
+        Clients have stored `total_bytes` bytes since the first sample, and store `rate` bytes a second.
+        `is_extrapolated`: `total_bytes` has grown by an earlier rate. If the writes have stalled meanwhile, as in
         an election, those bytes would make the few revisions look huge.
         """
         before, self._status = self._status, status
@@ -110,7 +110,9 @@ class RecentWrites:
             if not (status.errors or is_extrapolated):
                 entries = status.raft_index - before.raft_index
                 self._entries_of_a_revision.add(entries / revisions, written, window)
-            self.is_watched = self._revision_size.weight >= window and written < _UNWATCHED * quota
+            self.has_seen_filling_writes = (
+                self._revision_size.weight >= window and written < _UNWATCHED * quota
+            )
         if metrics is None:
             self._entry_size = _Mean()
             self._stored_share = _Mean()
@@ -141,20 +143,20 @@ class RecentWrites:
 
 @dataclass(frozen=True, slots=True)
 class PastWrites:
-    """What the history shows: the bytes of a revision among the `latest` changes, and how many are `kept`."""
+    """What the history shows: the bytes of a revision among the `latest_bytes_per_revision` changes, and how many are `uncompacted_revisions`."""
 
-    latest: float | None = None
-    kept: int = 0
+    latest_bytes_per_revision: float | None = None
+    uncompacted_revisions: int = 0
 
-    def entry(self, in_use: int, live: int, quota: int) -> float | None:
+    def raft_entry_bytes(self, in_use: int, live: int, quota: int) -> float | None:
         """Return the bytes of an entry, for a member with so much `in_use`; None if no write shows them.
 
         The latest changes may be the heartbeats after a burst, so the mean of the whole history counts too.
         That needs a history that is large beside the half-empty pages of the `live` data.
         """
-        if self.latest is None or in_use - live <= max(live, _UNWATCHED * quota):
-            return self.latest
-        return max(self.latest, (in_use - live) / self.kept)
+        if self.latest_bytes_per_revision is None or in_use - live <= max(live, _UNWATCHED * quota):
+            return self.latest_bytes_per_revision
+        return max(self.latest_bytes_per_revision, (in_use - live) / self.uncompacted_revisions)
 
 
 async def read_past_writes(member: MemberClient) -> PastWrites:
@@ -175,6 +177,6 @@ async def read_past_writes(member: MemberClient) -> PastWrites:
     return PastWrites(size / len({each.mod_revision for each in puts}), kept)
 
 
-async def read_entry(member: MemberClient) -> float | None:
+async def read_bytes_per_revision(member: MemberClient) -> float | None:
     """Return the bytes of a revision among the latest changes; None if there is none. It never raises."""
-    return (await read_past_writes(member)).latest
+    return (await read_past_writes(member)).latest_bytes_per_revision

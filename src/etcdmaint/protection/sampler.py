@@ -38,18 +38,18 @@ _FULLER = 1.05
 """Growth is measured at one member, so another one is followed only if it is fuller by this factor."""
 
 
-class Sampler:
+class ClusterSampler:
     """Keeps the latest `sizes` of the members that answer, the `alarms`, and the whole `observation`.
 
-    `contradiction` says why the stated quota cannot be right, or is "". `restores` counts how often etcd was
+    `quota_contradiction` says why the stated quota cannot be right, or is "". `restore_count` counts how often etcd was
     restored from a snapshot while it was sampled.
     """
 
     def __init__(self, clock: Clock) -> None:
         self.sizes: dict[int, MemberSizes] = {}
         self.alarms: frozenset[AlarmKind] = frozenset()
-        self.contradiction = ""
-        self.restores = 0
+        self.quota_contradiction = ""
+        self.restore_count = 0
         self._clock = clock
         self.observation = ClusterStatus(members=(), statuses={})
         self._detector = RestoreDetector()
@@ -59,25 +59,25 @@ class Sampler:
         self._stated: set[int | None] = set()
 
     @property
-    def down(self) -> list[str]:
+    def down_voters(self) -> list[str]:
         """The voters without an answer or a leader for a minute, which is longer than most restarts."""
         now = self._clock.monotonic()
         return [name for name, since in self._silent_since.items() if now - since >= _DOWN_AFTER]
 
     @property
-    def voters(self) -> set[int]:
+    def working_voter_ids(self) -> set[int]:
         """The voters that answer, and have a leader."""
         statuses = (status for _, status in self.observation.voter_statuses())
         return {each.header.member_id for each in statuses if each.leader} & self.sizes.keys()
 
-    def believed(self, target: Target) -> Target:
+    def without_disproved_settings(self, target: Target) -> Target:
         """Return the target without the settings that the samples contradict, and with `other_volume`."""
         return with_other_volume(self._uncontradicted(target), self.observation)
 
     def _uncontradicted(self, target: Target) -> Target:
         if any(each.db_size > (target.volume_size or math.inf) for each in self.sizes.values()):
             target = replace(target, volume_size=None)
-        if self.contradiction and _stated_quotas(target) == self._stated:
+        if self.quota_contradiction and _stated_quotas(target) == self._stated:
             desired = target.desired_members and tuple(
                 replace(d, quota_bytes=None) for d in target.desired_members
             )
@@ -101,19 +101,19 @@ class Sampler:
         was_full = bool(self.alarms)
         if (stated := _stated_quotas(target)) != self._stated:
             self._stated = stated
-            self.contradiction = ""
+            self.quota_contradiction = ""
         status = await self._sample(cluster, self._uncontradicted(target), urgent, everyone)
         if self._detector.is_restored(answers_in(self.observation)):
-            self.restores += 1
+            self.restore_count += 1
             self.sizes = {}
             self.observation = ClusterStatus(members=(), statuses={})
-            self.contradiction = ""
+            self.quota_contradiction = ""
             self._scraped_at = -math.inf
             return await self._sample(cluster, self._uncontradicted(target), urgent, everyone)
         earlier = before.status(status.header.member_id)
         if earlier and not was_full and (why := self._contradicts_quota(earlier, status)):
-            self.contradiction = why
-            believed = self.believed(target)
+            self.quota_contradiction = why
+            believed = self.without_disproved_settings(target)
             self.sizes = {i: member_sizes(believed, self.observation, i) for i in self.sizes}
         return status
 
@@ -181,7 +181,9 @@ class Sampler:
         self.sizes = {
             member_id: member_sizes(target, observation, member_id) for member_id in answers
         }
-        absent_voters = (str(each) for each in observation.voters if each.id not in self.voters)
+        absent_voters = (
+            str(each) for each in observation.voters if each.id not in self.working_voter_ids
+        )
         # A member that is absent at the first sample counts as down at once: nothing suggests a restart.
         since = -math.inf if self._samples == 1 else now
         self._silent_since = {name: self._silent_since.get(name, since) for name in absent_voters}

@@ -24,7 +24,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.room.hosts import hosts_of
 from etcdmaint.protection.brakes.flood_watch import FloodWatch
-from etcdmaint.protection.protector import FindCause, Protection, Protector
+from etcdmaint.protection.protector import AllowedActions, FindCause, Protector
 from etcdmaint.protection.rescue.copies import RoundDiskCheck
 from etcdmaint.task_group import TaskGroup
 
@@ -45,7 +45,7 @@ class ProtectionService:
     def __init__(
         self,
         deps: RunDependencies,
-        allowed: Protection,
+        allowed: AllowedActions,
         *,
         find_cause: FindCause,
         compactors: Compactors,
@@ -113,7 +113,9 @@ class ProtectionService:
     async def _watch_for_floods(self) -> None:
         """Poll for a flood of new objects, and log a warning when one begins."""
         while True:
-            await self._deps.clock.sleep(min(self.watch.pause, self.protector.pause))
+            await self._deps.clock.sleep(
+                min(self.watch.seconds_until_next_step, self.protector.seconds_until_next_sample)
+            )
             was_flooded = self.watch.flood is not None
             # The protector's own steps report an etcd that does not answer.
             with contextlib.suppress(EtcdmaintError, TimeoutError):
@@ -134,15 +136,15 @@ class ProtectionService:
             # A member that was away is dialled again only by a refresh.
             is_member_missing = len(self.protector.sampler.sizes) < len(cluster.members)
             interval = _RETRY if is_member_missing else _REFRESH
-            # `urgent`: etcd is minutes from its quota, and a refresh must not delay the next sample.
-            due = now - self._refreshed_at >= interval and not self.protector.urgent
+            # `is_quota_near`: etcd is minutes from its quota, and a refresh must not delay the next sample.
+            due = now - self._refreshed_at >= interval and not self.protector.is_quota_near
             if due or not self.protector.sampler.sizes:
                 await cluster.refresh()
                 self._refreshed_at = now
         except EtcdmaintError as error:
             # The next connection also finds a cluster that was restored under another ID.
             await self._connection.close()
-            self.protector.unreachable(Condition(False, error.reason, str(error)))
+            self.protector.note_unreachable(Condition(False, error.reason, str(error)))
             return _RETRY
         if self._interval:
             # Also compact at an interval, by the election among all compactors. Our rounds first check the room
@@ -164,7 +166,9 @@ class ProtectionService:
         if not (new := sampler.sizes.keys() - self._logged):
             return
         self._logged |= new
-        for member_id, host in hosts_of(sampler.believed(target), sampler.observation).items():
+        for member_id, host in hosts_of(
+            sampler.without_disproved_settings(target), sampler.observation
+        ).items():
             if member_id in new:
                 message = (
                     f"The memory of member {sampler.observation.name(member_id)} is "

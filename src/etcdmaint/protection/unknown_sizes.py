@@ -21,9 +21,9 @@ _NOT_LIMITED = "Regular compaction, defragmentation and brakes are not limited."
 
 @dataclass(frozen=True, slots=True)
 class UnknownSizes:
-    """Which sizes are unknown for at least one member, and the `fields` that state them."""
+    """Which sizes are unknown for at least one member, and the `setting_names` that state them."""
 
-    fields: SettingNames
+    setting_names: SettingNames
     volume: bool = False
     memory: bool = False
 
@@ -33,23 +33,23 @@ class UnknownSizes:
     @property
     def _volume_field(self) -> str:
         """The field without its object, which the memory's field names too."""
-        return self.fields.volume_size.partition(" of ")[0]
+        return self.setting_names.volume_size.partition(" of ")[0]
 
     def __str__(self) -> str:
         """A phrase that names each missing size and its field."""
         if self.volume and self.memory:
             return (
                 "the sizes of etcd's volume and memory are not known: "
-                f"set {self._volume_field} and {self.fields.memory_size}"
+                f"set {self._volume_field} and {self.setting_names.memory_size}"
             )
         if self.volume:
-            return f"the size of etcd's volume is not known: set {self.fields.volume_size}"
-        return f"the size of etcd's memory is not known: set {self.fields.memory_size}"
+            return f"the size of etcd's volume is not known: set {self.setting_names.volume_size}"
+        return f"the size of etcd's memory is not known: set {self.setting_names.memory_size}"
 
-    def ahead(self, *, compacts_early: bool, rescues: bool) -> Condition:
+    def condition_before_outage(self, *, compacts_early: bool, rescues: bool) -> Condition:
         """Return the condition Protected while etcd accepts writes, given the actions that are turned on."""
         sentences = [f"Not protected, because {self}."]
-        if self.volume and self.memory and self.fields == SettingNames():
+        if self.volume and self.memory and self.setting_names == SettingNames():
             sentences.append("On a member's host, root and etcd's user need neither flag.")
         if self.volume:
             sentences.append("Until then, a full etcd is neither rescued nor compacted.")
@@ -66,12 +66,12 @@ class UnknownSizes:
         rest = replace(
             self,
             volume=self.volume and self._volume_field not in obstacle.message,
-            memory=self.memory and self.fields.memory_size not in obstacle.message,
+            memory=self.memory and self.setting_names.memory_size not in obstacle.message,
         )
         return replace(obstacle, message=f"{obstacle.message} Also, {rest}.") if rest else obstacle
 
     @property
-    def when_full(self) -> str:
+    def advice_when_full(self) -> str:
         """Why a full etcd is left alone, and the way out. It continues a sentence of the caller.
 
         The fields cannot be edited if they are stored in that etcd, so this names a command too.

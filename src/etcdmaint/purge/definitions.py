@@ -13,7 +13,7 @@ from typing import Final, NamedTuple, Protocol
 from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import RangeResult, prefix_end
-from etcdmaint.purge.outline import Outline, Owner, outline_of
+from etcdmaint.purge.outline import DeletionMetadata, OwnerReference, deletion_metadata_of
 from etcdmaint.storage.attribution import document_of
 from etcdmaint.storage.object_reader import ObjectReader
 
@@ -71,7 +71,7 @@ class CustomResources:
         # By API group and kind.
         self._kinds: dict[str, dict[str, DefinitionSummary]] = {}
         # By namespace and owner.
-        self._is_owner_running: dict[tuple[str, Owner], bool] = {}
+        self._is_owner_running: dict[tuple[str, OwnerReference], bool] = {}
 
     async def definition(self, group: str, plural: str) -> DefinitionSummary | None:
         """Return the definition of a resource, or None if this etcd has none that can be read."""
@@ -84,7 +84,9 @@ class CustomResources:
         except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
             return None
 
-    async def at_work(self, objects: Iterable[tuple[Location, Outline]]) -> set[Location]:
+    async def with_running_controller(
+        self, objects: Iterable[tuple[Location, DeletionMetadata]]
+    ) -> set[Location]:
         """Return the objects whose controller is a custom resource that may still be running.
 
         That is one that may exist, and is not known to have finished. A workflow that still runs fails if its
@@ -104,10 +106,10 @@ class CustomResources:
             while unknown_owners:
                 namespace_and_owner = unknown_owners.pop()
                 may_exist, outline = await self.owner(*namespace_and_owner)
-                # `ending` is the word with which an owner has finished, such as Failed, or "". One that cannot
+                # `final_state` is the word with which an owner has finished, such as Failed, or "". One that cannot
                 # be read counts as running, unless it is known to be gone.
                 self._is_owner_running[namespace_and_owner] = (
-                    not outline.ending if outline else may_exist
+                    not outline.final_state if outline else may_exist
                 )
 
         await asyncio.gather(
@@ -115,7 +117,7 @@ class CustomResources:
         )
         return {at for at, owner in controlled.items() if self._is_owner_running[owner]}
 
-    async def learn_kinds(self, owners: Iterable[Owner]) -> None:
+    async def learn_kinds(self, owners: Iterable[OwnerReference]) -> None:
         """Read the definitions of these owners' API groups. Call it before `owner`."""
         for group in {each.group for each in owners if each.is_custom} - self._kinds.keys():
             self._kinds[group] = await self._kinds_of(group)
@@ -131,12 +133,14 @@ class CustomResources:
         ]
         return {each.kind: each for each in definitions if each}
 
-    async def owner(self, namespace: str, owner: Owner) -> tuple[bool, Outline | None]:
+    async def owner(
+        self, namespace: str, owner: OwnerReference
+    ) -> tuple[bool, DeletionMetadata | None]:
         """Return whether the owner of an object in a namespace may exist, and what can be read of it.
 
         A restore gives the owner another UID, so that is not compared.
         """
-        if resource := owner.built_in:
+        if resource := owner.built_in_resource:
             # The reference does not say whether a built-in owner is in a namespace, so both keys are tried.
             locations = [Location(*resource, each, owner.name) for each in (namespace, "")]
         elif definition := self._kinds.get(owner.group, {}).get(owner.kind):
@@ -147,11 +151,11 @@ class CustomResources:
         for at in locations:
             exists, plaintext = await self._value(at)
             if exists:
-                return True, outline_of(at, plaintext)
+                return True, deletion_metadata_of(at, plaintext)
         return False, None
 
-    async def _value(self, at: Location) -> tuple[bool, bytes | None]:
+    async def _value(self, location: Location) -> tuple[bool, bytes | None]:
         """Return whether an object exists, and its plaintext if that can be read."""
-        for entry in (await self._read(self._keyspace.key(at))).kvs:
+        for entry in (await self._read(self._keyspace.key(location))).kvs:
             return True, await asyncio.to_thread(self._object_reader.plaintext, entry)
         return False, None

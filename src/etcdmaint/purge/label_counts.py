@@ -44,7 +44,7 @@ class LabelCounts:
                 if len(values) > _MAX_VALUES:
                     self._values[name] = None
 
-    def dividing(self) -> list[LabelBreakdown]:
+    def best_dividing_labels(self) -> list[LabelBreakdown]:
         """Return up to three labels whose commonest values cover the most objects."""
         ranked = sorted(self._divisions(), key=lambda each: (each.others + each.without, each.name))
         return ranked[:_SHOWN]

@@ -13,9 +13,9 @@ from __future__ import annotations
 from typing import Final
 
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.purge.outline import Outline
+from etcdmaint.purge.outline import DeletionMetadata
 
-LATELY: Final = 86_400
+LATELY_SECONDS: Final = 86_400
 """How many seconds count as lately in the preview."""
 
 # These are plain numbers, because they are packed with each counted object.
@@ -26,11 +26,11 @@ WRITTEN_EARLIER: Final = 2
 NOT_DATED: Final = 3
 
 
-def last_write(entry: KeyValue, outline: Outline, since: float) -> int:
+def classify_last_write(entry: KeyValue, deletion_metadata: DeletionMetadata, since: float) -> int:
     """Return what an object itself shows of writes after the Unix time `since`."""
-    if outline.created and outline.created > since:
+    if deletion_metadata.created_at and deletion_metadata.created_at > since:
         return CREATED_LATELY
-    if outline.written:
-        return UPDATED_LATELY if outline.written > since else WRITTEN_EARLIER
+    if deletion_metadata.last_written_at:
+        return UPDATED_LATELY if deletion_metadata.last_written_at > since else WRITTEN_EARLIER
     was_never_updated = entry.mod_revision == entry.create_revision
-    return WRITTEN_EARLIER if outline.created and was_never_updated else NOT_DATED
+    return WRITTEN_EARLIER if deletion_metadata.created_at and was_never_updated else NOT_DATED

@@ -15,7 +15,7 @@ from etcdmaint.storage.object_reader import ObjectReader
 class Matcher:
     """Selects objects by `filter`, and leaves out the finished ones that something running may need.
 
-    That applies to `--finished` without `--disposable`. `spared` counts those objects: their controller or one
+    That applies to `--finished` without `--disposable`. `still_needed_count` counts those objects: their controller or one
     of their dependents may still be running. The caller sets `owners_of_unfinished` to the namespaces and names
     of the objects with such a dependent.
     """
@@ -28,7 +28,7 @@ class Matcher:
         selection: Selection,
     ) -> None:
         self.filter = PurgeFilter(selection, object_reader)
-        self.spared = 0
+        self.still_needed_count = 0
         self.owners_of_unfinished = set[tuple[str, str]]()
         self._custom = CustomResources(read_from_any(cluster, timeout), object_reader)
 
@@ -38,9 +38,13 @@ class Matcher:
         # `--disposable` has stricter checks of its own.
         if self.filter.selection.disposable or not self.filter.selection.finished:
             return selected
-        needed = await self._custom.at_work((m.at, m.outline) for m in selected if m.outline)
+        needed = await self._custom.with_running_controller(
+            (m.location, m.deletion_metadata) for m in selected if m.deletion_metadata
+        )
         needed |= {
-            m.at for m in selected if (m.at.namespace, m.at.name) in self.owners_of_unfinished
+            m.location
+            for m in selected
+            if (m.location.namespace, m.location.name) in self.owners_of_unfinished
         }
-        self.spared += len(needed)
-        return [each for each in selected if each.at not in needed]
+        self.still_needed_count += len(needed)
+        return [each for each in selected if each.location not in needed]

@@ -29,29 +29,29 @@ _TOOLS: Final = {
 _NO_CREATORS: Final = ("ancient-changes", "before-first-apply", "workflow-controller")
 
 
-class Manager(NamedTuple):
+class FieldManager(NamedTuple):
     """An entry of metadata.managedFields that is not for a subresource.
 
-    `applies`: it has used server-side apply. `fields` is the JSON text of what it owns. `is_first`: it has not
+    `uses_server_side_apply`: it has used server-side apply. `fields` is the JSON text of what it owns. `wrote_only_at_creation`: it has not
     written since the object's creation.
     """
 
     name: str
-    applies: bool
+    uses_server_side_apply: bool
     fields: bytes
-    is_first: bool
+    wrote_only_at_creation: bool
 
 
 # The strongest sign comes first. Each narrows the candidates that the earlier ones have left.
-_SIGNS_OF_THE_CREATOR: Final[tuple[Callable[[Manager], bool], ...]] = (
+_SIGNS_OF_THE_CREATOR: Final[tuple[Callable[[FieldManager], bool], ...]] = (
     lambda manager: b'"f:generateName"' in manager.fields,
     lambda manager: b'"f:spec"' in manager.fields,
     lambda manager: b'"f:containers"' in manager.fields,
-    lambda manager: manager.is_first,
+    lambda manager: manager.wrote_only_at_creation,
 )
 
 
-def creator_among(managers: Sequence[Manager]) -> str:
+def creator_among(managers: Sequence[FieldManager]) -> str:
     """Return the manager that has created an object; "" unless the signs single one out."""
     candidates = [each for each in managers if each.name not in _NO_CREATORS]
     for has_sign in _SIGNS_OF_THE_CREATOR:
@@ -62,25 +62,26 @@ def creator_among(managers: Sequence[Manager]) -> str:
     return ""
 
 
-def is_certain(creator: str, managers: Sequence[Manager]) -> bool:
+def is_certain_creator(creator: str, managers: Sequence[FieldManager]) -> bool:
     """Return whether this manager surely created the object.
 
     It did if it owns the generated name, or owns the spec and has not written since the creation. Any other may
     be a client that has only added a label at once, or has changed the spec later.
     """
     return any(
-        b'"f:generateName"' in each.fields or (each.is_first and b'"f:spec"' in each.fields)
+        b'"f:generateName"' in each.fields
+        or (each.wrote_only_at_creation and b'"f:spec"' in each.fields)
         for each in managers
         if each.name == creator
     )
 
 
 def declaring_tool(
-    kind: str, name: str, managers: Sequence[Manager], annotations: Mapping[str, str]
+    kind: str, name: str, managers: Sequence[FieldManager], annotations: Mapping[str, str]
 ) -> str:
     """Return the tool that would create this object again, such as Helm; "" if none is known."""
     for manager in managers:
-        if tool := _tool_of(manager.name, manager.applies):
+        if tool := _tool_of(manager.name, manager.uses_server_side_apply):
             return tool
     # APPLICATION:GROUP/KIND:NAMESPACE/NAME
     tracked = annotations.get(TRACKING_ID, "")

@@ -1,6 +1,6 @@
 """Reduces a stored object to its *outline*: the few facts that decide about its deletion.
 
-Those are its metadata, its writer, and whether it has finished. A purge and `diagnose` call `outline_of`. That
+Those are its metadata, its writer, and whether it has finished. A purge and `diagnose` call `deletion_metadata_of`. That
 runs for millions of objects, so built-in kinds are parsed by a protobuf schema that has only these fields.
 """
 
@@ -30,10 +30,10 @@ from etcdmaint.purge.helm_record import is_failed_rollback
 from etcdmaint.purge.origin import (
     LAST_APPLIED,
     TRACKING_ID,
-    Manager,
+    FieldManager,
     creator_among,
     declaring_tool,
-    is_certain,
+    is_certain_creator,
 )
 from etcdmaint.storage.attribution import document_of, escaped, writer_of
 from etcdmaint.storage.groups import attribution_of
@@ -57,7 +57,7 @@ _STATE: Final = re.compile(r"[A-Za-z][A-Za-z_-]{0,31}")
 _parse_stored = pb.Stored.FromString
 
 
-class Owner(NamedTuple):
+class OwnerReference(NamedTuple):
     """An entry of metadata.ownerReferences."""
 
     group: str
@@ -67,14 +67,14 @@ class Owner(NamedTuple):
     is_controller: bool
 
     @property
-    def built_in(self) -> tuple[str, str] | None:
+    def built_in_resource(self) -> tuple[str, str] | None:
         """Its group and resource, if Kubernetes serves its kind by itself."""
         return _built_in(self.group, self.kind)
 
     @property
     def is_custom(self) -> bool:
         """Whether it is of a kind that Kubernetes does not serve by itself."""
-        return "." in self.group and self.built_in is None
+        return "." in self.group and self.built_in_resource is None
 
 
 @lru_cache(maxsize=256)
@@ -85,41 +85,41 @@ def _built_in(group: str, kind: str) -> tuple[str, str] | None:
     return next(((group, each) for each in plurals if (group, each) in _BUILT_IN_KINDS), None)
 
 
-class Outline(NamedTuple):
+class DeletionMetadata(NamedTuple):
     """What decides about an object's deletion.
 
-    `created` is a Unix time. `is_deleted` means that it has a deletionTimestamp. `writer` is the client that
+    `created_at` is a Unix time. `has_deletion_timestamp` means that it has a deletionTimestamp. `writer` is the client that
     wrote it last, as `storage scan --by writer` names it.
     """
 
     uid: str
-    created: float | None
+    created_at: float | None
     labels: dict[str, str]
-    owners: tuple[Owner, ...]
+    owners: tuple[OwnerReference, ...]
     finalizers: tuple[str, ...]
-    is_deleted: bool
+    has_deletion_timestamp: bool
     writer: str
-    ending: str
+    final_state: str
     """The word with which it has finished, such as Failed; "" if it is not known to have."""
-    may_run: bool
+    may_be_running: bool
     """Whether it has not finished, and is of a kind that can, or is a custom resource with a status."""
-    state: str = ""
+    state_selector: str = ""
     """Its phase or state as a field selector, such as status.phase=Running."""
     creator: str = ""
     """The field manager that has created it; "" if that is not known."""
     declared_by: str = ""
     """The tool that would create it again, such as Helm."""
-    revision: int = 0
+    certificate_revision: int = 0
     """Which issuance a Certificate of cert-manager has reached, or its request is for."""
     certain_creator: str = ""
     """The `creator` of a custom resource, if no other client can have left the same signs."""
-    written: float | None = None
+    last_written_at: float | None = None
     """The latest Unix time in its managedFields."""
     is_failed_rollback: bool = False
     """Whether it is a superseded revision of Helm that a failed rollback has made."""
 
     @property
-    def controller(self) -> Owner | None:
+    def controller(self) -> OwnerReference | None:
         """Its controller, or else its first owner."""
         return max(self.owners, key=lambda each: each.is_controller, default=None)
 
@@ -146,42 +146,42 @@ def is_custom(group: str, resource: str) -> bool:
     return "." in group and (group, resource) not in _BUILT_IN_KINDS
 
 
-def outline_of(at: Location, plaintext: bytes | None) -> Outline | None:
+def deletion_metadata_of(location: Location, plaintext: bytes | None) -> DeletionMetadata | None:
     """Return the outline of a decrypted value, or None if it cannot be read. Never raises."""
     if plaintext is None:
         return None
     try:
         if plaintext[:4] == PROTOBUF_MAGIC:
-            outline = _of_protobuf(at, plaintext)
+            outline = _of_protobuf(location, plaintext)
         else:
-            outline = _of_document(at, plaintext)
+            outline = _of_document(location, plaintext)
     except _MALFORMED:
         return None
-    if at.resource == "secrets" and outline.labels.get("status") == "superseded":
+    if location.resource == "secrets" and outline.labels.get("status") == "superseded":
         return outline._replace(is_failed_rollback=is_failed_rollback(plaintext))
     return outline
 
 
-def _writer(at: Location, plaintext: bytes) -> str:
+def _writer(location: Location, plaintext: bytes) -> str:
     """Return the client that wrote the object last, or else the owner that its key or content shows."""
-    if at.resource != "secrets" and (writer := writer_of(plaintext, at.resource)):
+    if location.resource != "secrets" and (writer := writer_of(plaintext, location.resource)):
         return writer
-    owner, writer = attribution_of(plaintext, at)
+    owner, writer = attribution_of(plaintext, location)
     return writer or owner
 
 
-def _of_protobuf(at: Location, plaintext: bytes) -> Outline:
+def _of_protobuf(location: Location, plaintext: bytes) -> DeletionMetadata:
     """Return the outline of a built-in object that is stored as protobuf."""
     stored = _parse_stored(plaintext[4:])
     raw = stored.raw
-    resource = (at.group, at.resource)
+    resource = (location.group, location.resource)
     metadata = raw.metadata
     owners = metadata.owner_references
     labels = metadata.labels
     finalizers = metadata.finalizers
     status = _status(resource, raw.status) if resource in _STATUS_PARSERS else None
     ending = final_state_of(*resource, status) if status else ""
-    creator, declared_by = ("", "") if at.resource == "events" else _origin(at, stored)
+    creator, declared_by = ("", "") if location.resource == "events" else _origin(location, stored)
     fields = (
         metadata.uid.decode("utf-8", "replace"),
         metadata.creation_timestamp.seconds or None,
@@ -189,9 +189,9 @@ def _of_protobuf(at: Location, plaintext: bytes) -> Outline:
         tuple(map(_owner, owners)) if owners else (),
         tuple(map(printable_text, finalizers)) if finalizers else (),
         metadata.HasField("deletion_timestamp"),
-        _writer(at, plaintext),
+        _writer(location, plaintext),
         ending,
-        # `may_run`: only these built-in kinds can finish.
+        # `may_be_running`: only these built-in kinds can finish.
         not ending and resource in _STATUS_PARSERS,
         _state(status) if status else "",
         creator,
@@ -202,15 +202,15 @@ def _of_protobuf(at: Location, plaintext: bytes) -> Outline:
         False,
     )
     # `fields` is in the order of the class. This skips the slower constructor of a NamedTuple.
-    return tuple.__new__(Outline, fields)
+    return tuple.__new__(DeletionMetadata, fields)
 
 
-def _origin(at: Location, stored: Any) -> tuple[str, str]:
+def _origin(location: Location, stored: Any) -> tuple[str, str]:
     """Return the creator of a protobuf object, and the tool that declares it. Each is "" if unknown."""
     metadata = stored.raw.metadata
     created = metadata.creation_timestamp.seconds
     managers = [
-        Manager(
+        FieldManager(
             printable_text(each.manager),
             each.operation == b"Apply",
             each.fields.raw,
@@ -226,7 +226,7 @@ def _origin(at: Location, stored: Any) -> tuple[str, str]:
         if each.key in _DECLARING_ANNOTATIONS
     }
     return creator_among(managers), declaring_tool(
-        printable_text(stored.type.kind), at.name, managers, marks
+        printable_text(stored.type.kind), location.name, managers, marks
     )
 
 
@@ -239,10 +239,10 @@ def _state(status: Any) -> str:
     return ""
 
 
-def _owner(owner: Any) -> Owner:
+def _owner(owner: Any) -> OwnerReference:
     names = owner.api_version.rpartition(b"/")[0], owner.kind, owner.name, owner.uid
     group, kind, name, uid = map(printable_text, names)
-    return Owner(group, kind, name, uid, owner.controller)
+    return OwnerReference(group, kind, name, uid, owner.controller)
 
 
 _STATUS_PARSERS: Final = {
@@ -264,10 +264,10 @@ def _status(kind: tuple[str, str], stored: bytes) -> Status:
     return {"conditions": conditions, "certificate": kind != JOBS and status.certificate}
 
 
-def _of_document(at: Location, plaintext: bytes) -> Outline:
+def _of_document(location: Location, plaintext: bytes) -> DeletionMetadata:
     """Return the outline of an object that is not stored as protobuf, such as a custom resource."""
     document = document_of(plaintext)
-    resource = (at.group, at.resource)
+    resource = (location.group, location.resource)
     metadata: Mapping[str, Any] = document["metadata"]
     status = document.get("status") or {}
     created = None
@@ -281,21 +281,21 @@ def _of_document(at: Location, plaintext: bytes) -> Outline:
     managers = _managers_in(metadata)
     creator = creator_among(managers)
     annotations = metadata.get("annotations") or {}
-    return Outline(
+    return DeletionMetadata(
         str(metadata.get("uid") or ""),
         created,
         dict(metadata.get("labels") or {}),
         tuple(map(_owner_in, metadata.get("ownerReferences") or ())),
         tuple(escaped(str(each)) for each in metadata.get("finalizers") or ()),
         bool(metadata.get("deletionTimestamp")),
-        _writer(at, plaintext),
+        _writer(location, plaintext),
         ending,
         not ending and (has_status or can_finish(*resource)),
         _state(status),
         creator,
-        declaring_tool(document.get("kind", ""), at.name, managers, annotations),
-        _revision(at, annotations, status),
-        creator if is_certain(creator, managers) else "",
+        declaring_tool(document.get("kind", ""), location.name, managers, annotations),
+        _revision(location, annotations, status),
+        creator if is_certain_creator(creator, managers) else "",
         _latest_time(metadata),
     )
 
@@ -308,11 +308,11 @@ def _latest_time(metadata: Mapping[str, Any]) -> float | None:
     return None
 
 
-def _managers_in(metadata: Mapping[str, Any]) -> list[Manager]:
+def _managers_in(metadata: Mapping[str, Any]) -> list[FieldManager]:
     # The API server writes all times in one form, which sorts as text.
     created = str(metadata.get("creationTimestamp") or "")
     return [
-        Manager(
+        FieldManager(
             escaped(str(each.get("manager") or "")),
             each.get("operation") == "Apply",
             json.dumps(each.get("fieldsV1")).encode(),
@@ -324,18 +324,20 @@ def _managers_in(metadata: Mapping[str, Any]) -> list[Manager]:
     ]
 
 
-def _revision(at: Location, annotations: Mapping[str, str], status: Status) -> int:
+def _revision(location: Location, annotations: Mapping[str, str], status: Status) -> int:
     """Return which issuance a Certificate has reached, or a CertificateRequest is for. Otherwise 0."""
-    if at.group == "cert-manager.io":
+    if location.group == "cert-manager.io":
         with suppress(*_MALFORMED, OverflowError):
-            if at.resource == "certificates":
+            if location.resource == "certificates":
                 return int(status["revision"])
             return int(annotations["cert-manager.io/certificate-revision"])
     return 0
 
 
-def _owner_in(owner: Mapping[str, Any]) -> Owner:
+def _owner_in(owner: Mapping[str, Any]) -> OwnerReference:
     version, kind, name, uid = (
         escaped(str(owner.get(each) or "")) for each in ("apiVersion", "kind", "name", "uid")
     )
-    return Owner(version.rpartition("/")[0], kind, name, uid, bool(owner.get("controller")))
+    return OwnerReference(
+        version.rpartition("/")[0], kind, name, uid, bool(owner.get("controller"))
+    )

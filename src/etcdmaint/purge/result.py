@@ -61,11 +61,13 @@ class PurgeCounts:
     written_since: int = 0
 
     @property
-    def kept(self) -> int:
+    def not_disposable_count(self) -> int:
         """How many of the matched objects are not disposable."""
         return sum(each.objects for each in self.not_disposable)
 
     @property
     def to_delete(self) -> int:
         """How many of the matched objects the count has not left out."""
-        return self.matched - self.with_finalizers - self.with_dependents - self.kept
+        return (
+            self.matched - self.with_finalizers - self.with_dependents - self.not_disposable_count
+        )

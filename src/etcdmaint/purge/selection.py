@@ -5,7 +5,7 @@ from etcd. To delete a Pod, or an object with finalizers, the API server first s
 room in a full etcd.
 
 An object's *outline* is its metadata, the client that wrote it last (`writer`), the one that has created it
-(`creator`), and the word with which it has finished (`ending`, such as Failed, or "").
+(`creator`), and the word with which it has finished (`final_state`, such as Failed, or "").
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from etcdmaint.compression.resources import Location
 from etcdmaint.compression.stored_value import ValueContent
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.field_selector import FieldCondition, has_fields
-from etcdmaint.purge.last_write import WRITTEN_EARLIER, last_write
-from etcdmaint.purge.outline import Outline, outline_of
+from etcdmaint.purge.last_write import WRITTEN_EARLIER, classify_last_write
+from etcdmaint.purge.outline import DeletionMetadata, deletion_metadata_of
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import entry_file_bytes, file_bytes
 
 _DOTS: Final = frozenset({".", ".."})
-CONDITIONS: Final = (
+CONDITION_FLAGS: Final = (
     "--name-prefix",
     "--owner",
     "--writer",
@@ -66,7 +66,7 @@ class Selection:
     """Only objects that are safe to delete. The caller must check that, by the module `disposable`."""
 
     @property
-    def by_key(self) -> bool:
+    def needs_only_keys(self) -> bool:
         """Whether an object's key suffices to select it, so that its value need not be read."""
         by_value = self.labels or self.writer or self.finished or self.owner or self.readable
         return self.older_than is None and not (
@@ -77,32 +77,43 @@ class Selection:
         """Whether the object meets the `fields`."""
         return not self.fields or has_fields(plaintext or b"", self.fields)
 
-    def selects(self, at: Location, outline: Outline | None) -> bool:
-        """Return whether an object meets all conditions but the `fields`. `outline` is None if it is unread."""
+    def selects(self, location: Location, deletion_metadata: DeletionMetadata | None) -> bool:
+        """Return whether an object meets all conditions but the `fields`. `deletion_metadata` is None if it is unread."""
         # Another client of etcd can write a key with the wrong scope, or with "." or ".." as a name. A
         # deletion through the API would not reach that object, and might reach another.
-        if bool(at.namespace) is not self.namespaced or at.namespace in _DOTS or at.name in _DOTS:
+        if (
+            bool(location.namespace) is not self.namespaced
+            or location.namespace in _DOTS
+            or location.name in _DOTS
+        ):
             return False
-        return (outline is not None or self.by_key) and not self.unmet(at, outline)
+        return (
+            deletion_metadata is not None or self.needs_only_keys
+        ) and not self.first_unmet_flag(location, deletion_metadata)
 
-    def unmet(self, at: Location, outline: Outline | None) -> str:
+    def first_unmet_flag(
+        self, location: Location, deletion_metadata: DeletionMetadata | None
+    ) -> str:
         """Return the first of the CONDITIONS that the object is known to fail, or ""."""
-        if not at.name.startswith(self.name_prefix):
+        if not location.name.startswith(self.name_prefix):
             return "--name-prefix"
-        if outline is None:
+        if deletion_metadata is None:
             return ""
-        if self.owner and _folded(self.owner) not in map(_folded, outline.owner_names):
+        if self.owner and _folded(self.owner) not in map(_folded, deletion_metadata.owner_names):
             return "--owner"
-        if self.writer not in ("", outline.writer):
+        if self.writer not in ("", deletion_metadata.writer):
             return "--writer"
-        if self.creator not in ("", outline.creator):
+        if self.creator not in ("", deletion_metadata.creator):
             return "--creator"
-        if self.labels and not all(condition(outline.labels) for condition in self.labels):
+        if self.labels and not all(
+            condition(deletion_metadata.labels) for condition in self.labels
+        ):
             return "--selector"
-        if self.finished and not outline.ending:
+        if self.finished and not deletion_metadata.final_state:
             return "--finished"
         if self.older_than is not None and (
-            outline.created is None or outline.created > self.now.timestamp() - self.older_than
+            deletion_metadata.created_at is None
+            or deletion_metadata.created_at > self.now.timestamp() - self.older_than
         ):
             return "--older-than"
         return ""
@@ -114,16 +125,18 @@ def _folded(owner: str) -> tuple[str, str]:
     return kind.lower(), name
 
 
-def is_written_on_deletion(at: Location, metadata: Mapping[str, Any]) -> bool:
+def is_written_on_deletion(location: Location, metadata: Mapping[str, Any]) -> bool:
     """Whether the API server stores the whole object once more, with a deletionTimestamp, to delete it.
 
     Source: Store.Delete in k8s.io/apiserver/pkg/registry/generic/registry. Only Pods are deleted gracefully.
     """
-    return _is_written(at, metadata.get("deletionTimestamp"), metadata.get("finalizers"))
+    return _is_written(location, metadata.get("deletionTimestamp"), metadata.get("finalizers"))
 
 
-def _is_written(at: Location, is_deleted: object, finalizers: object) -> bool:
-    return not is_deleted and (bool(finalizers) or (at.resource == "pods" and not at.group))
+def _is_written(location: Location, is_deleted: object, finalizers: object) -> bool:
+    return not is_deleted and (
+        bool(finalizers) or (location.resource == "pods" and not location.group)
+    )
 
 
 @cache
@@ -136,21 +149,23 @@ def tombstone_bytes(key_bytes: int) -> int:
 class PurgeMatch:
     """A selected object. `plaintext` is None if its value was not read, or cannot be."""
 
-    at: Location
+    location: Location
     entry: KeyValue
     plaintext: bytes | None = field(repr=False)
-    outline: Outline | None = field(default=None, repr=False, compare=False)
+    deletion_metadata: DeletionMetadata | None = field(default=None, repr=False, compare=False)
 
     def __post_init__(self) -> None:
-        if self.outline is None and self.plaintext:
-            object.__setattr__(self, "outline", outline_of(self.at, self.plaintext))
+        if self.deletion_metadata is None and self.plaintext:
+            object.__setattr__(
+                self, "deletion_metadata", deletion_metadata_of(self.location, self.plaintext)
+            )
 
     @property
-    def is_written(self) -> bool | None:
+    def is_rewritten_on_deletion(self) -> bool | None:
         """Whether its deletion writes it again; None if that is not known."""
-        if (outline := self.outline) is None:
+        if (outline := self.deletion_metadata) is None:
             return None
-        return _is_written(self.at, outline.is_deleted, outline.finalizers)
+        return _is_written(self.location, outline.has_deletion_timestamp, outline.finalizers)
 
     @property
     def tombstone_bytes(self) -> int:
@@ -163,7 +178,7 @@ class PurgeMatch:
 
         The removal of each finalizer but the last writes it once more.
         """
-        writes = max(len(self.outline.finalizers) if self.outline else 0, 1)
+        writes = max(len(self.deletion_metadata.finalizers) if self.deletion_metadata else 0, 1)
         return writes * entry_file_bytes(self.entry) + self.tombstone_bytes
 
 
@@ -172,7 +187,7 @@ class PurgeFilter:
     """Applies a selection to stored values, and counts those that it leaves out.
 
     `encrypted` and `damaged` count the objects that cannot be read, so that it is not known whether they are
-    selected. `unmet` counts the other objects that are left out, by the first of the CONDITIONS that each
+    selected. `count_by_unmet_flag` counts the other objects that are left out, by the first of the CONDITIONS that each
     fails. Of those, `written_since` counts the ones that are old enough, but may have been written within
     --older-than. `on_read` is called with every object, selected or not.
     """
@@ -181,16 +196,19 @@ class PurgeFilter:
     object_reader: ObjectReader
     encrypted: int = 0
     damaged: int = 0
-    unmet: Counter[str] = field(default_factory=Counter)
-    on_read: Callable[[Location, KeyValue, Outline | None], None] | None = None
+    count_by_unmet_flag: Counter[str] = field(default_factory=Counter)
+    on_read: Callable[[Location, KeyValue, DeletionMetadata | None], None] | None = None
     written_since: int = 0
 
-    def _may_be_in_use(self, entry: KeyValue, outline: Outline | None) -> bool:
+    def _may_be_in_use(self, entry: KeyValue, deletion_metadata: DeletionMetadata | None) -> bool:
         """Whether an object may have been written within --older-than."""
         age = self.selection.older_than
-        if age is None or outline is None:
+        if age is None or deletion_metadata is None:
             return False
-        return last_write(entry, outline, self.selection.now.timestamp() - age) != WRITTEN_EARLIER
+        return (
+            classify_last_write(entry, deletion_metadata, self.selection.now.timestamp() - age)
+            != WRITTEN_EARLIER
+        )
 
     def matches(self, entries: Iterable[KeyValue]) -> Iterator[PurgeMatch]:
         """Yield the selected objects. Raises KmsUnavailable."""
@@ -215,14 +233,14 @@ class PurgeFilter:
             plaintext = None
             if entry.value:
                 (content, _, _), plaintext, _ = examine(entry.value, entry.key)
-            outline = outline_of(at, plaintext)
+            outline = deletion_metadata_of(at, plaintext)
             if self.on_read:
                 self.on_read(at, entry, outline)
             if self.selection.selects(at, outline):
                 if not self.selection.has_fields(plaintext):
-                    self.unmet["--field-selector"] += 1
+                    self.count_by_unmet_flag["--field-selector"] += 1
                 elif self._may_be_in_use(entry, outline):
-                    self.unmet["--older-than"] += 1
+                    self.count_by_unmet_flag["--older-than"] += 1
                     self.written_since += 1
                 else:
                     yield PurgeMatch(at, entry, plaintext, outline)
@@ -233,5 +251,5 @@ class PurgeFilter:
                     self.encrypted += 1
                 else:
                     self.damaged += 1
-            elif flag := self.selection.unmet(at, outline):
-                self.unmet[flag] += 1
+            elif flag := self.selection.first_unmet_flag(at, outline):
+                self.count_by_unmet_flag[flag] += 1

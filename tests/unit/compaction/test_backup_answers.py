@@ -18,7 +18,7 @@ from etcdmaint.health.backups import (
 )
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.protector import AllowedActions
 from tests.unit.compaction.situations import INTERVAL, Situation, Stage
 from tests.unit.defrag.interference import SceneCluster
 from tests.unit.defrag.pretended import MIB, QUOTA, now, timeless
@@ -115,7 +115,7 @@ async def early_compaction(stage, copies=0.02):
     for _ in range(30):
         stage.share += 0.002
         stage.write(stage.share)
-        await stage.step(Protection(Retention(2, 1, regular=300)))
+        await stage.step(AllowedActions(Retention(2, 1, known_regular_interval=300)))
         await stage.sleep(2)
         if len(stage.compactions) > 2:
             return "goes on"
@@ -131,7 +131,7 @@ async def defragmentation(stage):
 async def rescue(stage):
     stage.end_backup_soon()
     stage.use(1)
-    await stage.step(Protection(rescue=True))
+    await stage.step(AllowedActions(rescue=True))
     return "waits" if stage.began is None or stage.began > 60 else "at once"
 
 
@@ -282,9 +282,9 @@ def test_only_beside_an_open_read_is_growth_without_puts_no_burst(monkeypatch, i
     async def main():
         for step in range(8):
             stage.write(0.7 + 0.016 * step)
-            await stage.step(Protection(Retention(2, 1, regular=300)))
+            await stage.step(AllowedActions(Retention(2, 1, known_regular_interval=300)))
             await stage.sleep(pause)
-        return stage.protector._prevention.growth.rate
+        return stage.protector._prevention.growth.bytes_per_second
 
     assert (timeless(main()) * pause < 6 * MIB) is is_read
 

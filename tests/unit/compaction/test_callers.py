@@ -11,7 +11,7 @@ from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.handlers.compaction.compactors import CompactionRequest
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection, rescue_dependencies
+from etcdmaint.protection.protector import AllowedActions, rescue_dependencies
 from etcdmaint.protection.service import ProtectionService
 from tests.unit.compaction.situations import FILLS, INTERVAL, STATES, UNCHECKED, Stage
 from tests.unit.defrag.pretended import timeless
@@ -55,7 +55,7 @@ async def protect_round(stage):
     compactors = Mock()
     service = ProtectionService(
         deps,
-        Protection(),
+        AllowedActions(),
         find_cause=AsyncMock(return_value=None),
         compactors=compactors,
         interval=INTERVAL,
@@ -75,12 +75,12 @@ async def purge(stage):
 
 
 async def early_compaction(stage):
-    await stage.grow(lambda: stage.step(Protection(Retention(10, 5))))
+    await stage.grow(lambda: stage.step(AllowedActions(Retention(10, 5))))
 
 
 async def automatic_rescue(stage):
     await stage.grow()
-    stage.said.append(await stage.step(Protection(rescue=True)))
+    stage.said.append(await stage.step(AllowedActions(rescue=True)))
 
 
 async def check_of_rescue(stage):

@@ -136,28 +136,28 @@ def test_it_asks_for_the_role_root(answer, rule, words, advice, monkeypatch, cap
 def test_the_plan_of_a_rescue_warns_and_does_not_refuse(monkeypatch):
     monkeypatch.setattr(PretendedClient, "hash_kv", AsyncMock(side_effect=PermissionDenied("no")))
     world = full(live=True)
-    rescue = replace(rescuing(world, FakeHistory(world), max_turn=1.0), warns=True)
-    told = " ".join(timeless(rescue.look()).warnings)
+    rescue = replace(rescuing(world, FakeHistory(world), max_turn=1.0), collects_warnings=True)
+    told = " ".join(timeless(rescue.preview()).warnings)
     assert "The rescue would fail to defragment: only an etcd user with the role root" in told
     assert "Unless dropping history makes it small enough, the rescue skips a member" in told
 
 
 def test_the_plan_has_no_guess_about_a_disk_that_the_rescue_checks_itself():
     world = full(live=True)
-    rescue = replace(rescuing(world, FakeHistory(world)), warns=True)
+    rescue = replace(rescuing(world, FakeHistory(world)), collects_warnings=True)
     environment = rescue.deps.environment
     environment.target = replace(environment.target, volume_size=3000 * MIB)
     for without_alarm in (False, True):
-        told = " ".join(timeless(replace(rescue, without_alarm=without_alarm).look()).warnings)
+        told = " ".join(timeless(replace(rescue, without_alarm=without_alarm).preview()).warnings)
         assert ("Unless dropping history" in told) is not without_alarm
 
 
 def test_the_plan_of_a_rescue_waits_for_no_sample():
     world = full(live=True)
-    rescue = replace(rescuing(world, FakeHistory(world)), warns=True)
+    rescue = replace(rescuing(world, FakeHistory(world)), collects_warnings=True)
     environment = rescue.deps.environment
     # The usual copy fits this volume, and the largest does not.
     environment.target = replace(environment.target, volume_size=5600 * MIB)
     sample = AsyncMock(return_value=None)
-    timeless(replace(rescue, deps=replace(rescue.deps, sample_copy=sample)).look())
+    timeless(replace(rescue, deps=replace(rescue.deps, sample_copy=sample)).preview())
     assert sample.await_count == 0

@@ -61,7 +61,7 @@ def test_a_rescue_names_the_backup_after_one_timeout():
     async def main():
         rescue, _ = rescue_beside(backup=True)
         with pytest.raises(RunOver, match="A backup is reading"):
-            await rescue.look()
+            await rescue.preview()
         assert now() < 2 * rescue.deps.timing.rpc_timeout
 
     timeless(main())
@@ -71,7 +71,7 @@ def test_a_rescue_waits_for_a_defragmentation_without_a_backup():
     async def main():
         rescue, seen = rescue_beside(backup=False)
         asyncio.get_running_loop().call_later(30, seen.world.restart, seen.world.members[3])
-        assert (await rescue.look()).full
+        assert (await rescue.preview()).members_with_nospace
         assert seen.said == ["waiting up to 1m: member m3 is being defragmented"]
 
     timeless(main())

@@ -24,7 +24,7 @@ from etcdmaint.health.measurement import measurement_of
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.survey import Survey
 from etcdmaint.kube.client import Forbidden
-from etcdmaint.protection.brakes.flood import Flood, Source
+from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
 from etcdmaint.protection.reasons import NotProtected
 from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.clusters import looks
@@ -78,8 +78,8 @@ def policy(**reasons):
 
 def holds(*, is_full, is_urgent=False):
     def happens(it):
-        it.protector._fuse._hold = Mock()
-        it.protector._prevention = Mock(urgent=is_urgent)
+        it.protector._log_guard._hold = Mock()
+        it.protector._prevention = Mock(is_quota_near=is_urgent)
         it.protector.sampler.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
 
     return happens
@@ -298,14 +298,14 @@ CAUSES = {
     },
     "EtcdLiveDataGrows": {
         "objects": Cause(
-            flooded(Source("jobs.batch", "shop", "helm")),
+            flooded(FloodOrigin("jobs.batch", "shop", "helm")),
             {
                 'flood_full_timestamp_seconds{resource="jobs.batch", object_namespace="shop", '
                 'writer="helm"}': WELL_FOR + 600
             },
         ),
         "other keys": Cause(
-            flooded(Source("/a/secret", is_object=False)),
+            flooded(FloodOrigin("/a/secret", is_object=False)),
             {'flood_full_timestamp_seconds{resource=""}': WELL_FOR + 600},
         ),
     },

@@ -13,7 +13,7 @@ from etcdmaint.api.protection import Incident, IncidentCause
 from etcdmaint.clock import SystemClock
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_protection
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.sampler import ClusterSampler
 from tests.unit.observability.alerts import ALERTS
 from tests.unit.observability.promtool import promtool
 
@@ -66,8 +66,10 @@ def test_an_outage_without_a_rescue_is_marked_and_another_applications_keys_are_
         )
         return Incident(type="NoSpace", first_seen_at=at, last_seen_at=at, cause=cause)
 
-    protector = SimpleNamespace(holds=False, acted_at={}, incidents=(outage(100), outage(900)))
-    protector.sampler = Sampler(SystemClock())
+    protector = SimpleNamespace(
+        is_on_hold_near_quota=False, acted_at={}, incidents=(outage(100), outage(900))
+    )
+    protector.sampler = ClusterSampler(SystemClock())
     metrics.PROTECTION_INCIDENT.samples.clear()
 
     show_protection(protector, Condition(False, "RescueOff", ""), "a", "etcd", "EtcdConnection")

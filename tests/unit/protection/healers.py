@@ -59,7 +59,9 @@ async def heal(one, member, sizes, find_obstacle=no_obstacle, find_remaining=no_
 
 async def keep_healing(world, name, until=3000):
     process = Replica(world, name, holder=name)
-    one = healer.Healer(process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None)
+    one = healer.AutomaticRescuer(
+        process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
+    )
     outcomes = []
     while world.nospace and now() < until:
         with contextlib.suppress(EtcdmaintError):

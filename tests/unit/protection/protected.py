@@ -7,18 +7,18 @@ from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd.raft_log import RaftLog
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection import raft_log_guard
-from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.early_compaction import prevention
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
+from etcdmaint.protection.protector import AllowedActions, Protector, rescue_dependencies
 from etcdmaint.protection.recent_writes import PastWrites
-from etcdmaint.protection.rescue.live_data import LiveData
+from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.compaction.history import HistoryScene
 from tests.unit.defrag.pretended import MIB, QUOTA, World
 from tests.unit.protection.parts import ROOMY
 
-RESCUE = Protection(rescue=True)
-BOTH = Protection(Retention(10, 5), rescue=True)
+RESCUE = AllowedActions(rescue=True)
+BOTH = AllowedActions(Retention(10, 5), rescue=True)
 
 
 class Protected(HistoryScene):
@@ -29,9 +29,13 @@ class Protected(HistoryScene):
         monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 0)))
         self.entry = self.past = None
         monkeypatch.setattr(raft_log_guard, "read_past_writes", self._past_writes)
-        monkeypatch.setattr(Contents, "values", self._answer("values"))
-        monkeypatch.setattr(LiveData, "count_values", self._answer("values"))
-        for owner, name in (Contents, "live_bytes"), (LiveData, "estimate"), (LiveData, "measure"):
+        monkeypatch.setattr(ValueSizeCache, "values", self._answer("values"))
+        monkeypatch.setattr(LiveDataMeter, "count_values", self._answer("values"))
+        for owner, name in (
+            (ValueSizeCache, "live_bytes"),
+            (LiveDataMeter, "estimate"),
+            (LiveDataMeter, "measure"),
+        ):
             monkeypatch.setattr(owner, name, self._answer("live"))
         self.protector = self.cause = None
 
@@ -42,7 +46,7 @@ class Protected(HistoryScene):
         return answer
 
     async def _past_writes(self, _):
-        return self.past or PastWrites(self.entry or 1000, kept=10**9)
+        return self.past or PastWrites(self.entry or 1000, uncompacted_revisions=10**9)
 
     def use(self, share):
         """Clients write until the tightest member has this share of its quota in use.

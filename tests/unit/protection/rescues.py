@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.protection.rescue.rescue import Findings, Rescue, Rescued
+from etcdmaint.protection.rescue.rescue import Rescue, RescueOutcome, RescuePreview
 from tests.unit.defrag.pretended import MIB, Rival, World
 
 
@@ -78,9 +78,9 @@ def rescuing(world: World, seen: FakeHistory, *, break_lock: bool = False, **req
     )
 
 
-async def look(world: World, seen: FakeHistory, *, break_lock: bool = False) -> Findings:
-    return await rescuing(world, seen, break_lock=break_lock).look()
+async def look(world: World, seen: FakeHistory, *, break_lock: bool = False) -> RescuePreview:
+    return await rescuing(world, seen, break_lock=break_lock).preview()
 
 
-async def heal(world: World, seen: FakeHistory, *, break_lock: bool = False) -> Rescued:
+async def heal(world: World, seen: FakeHistory, *, break_lock: bool = False) -> RescueOutcome:
     return await rescuing(world, seen, break_lock=break_lock).carry_out(5.0)

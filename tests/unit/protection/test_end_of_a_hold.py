@@ -82,7 +82,7 @@ def test_early_compaction_alone_ends_a_hold_once_etcd_takes_writes(scene):
         scene.use(0.1)
         scene.world.set_nospace(False)
         await scene.step(allowed)
-        return first, await fill(scene, allowed), scene.protector.holds
+        return first, await fill(scene, allowed), scene.protector.is_on_hold_near_quota
 
     assert timeless(main()) == ("NoDiskSpace", "RescueOff", False)
 
@@ -93,7 +93,10 @@ def test_runs_that_fail_make_no_hold(scene):
         assert run(scene, full=QUOTA, rule=DefragRule(all=True)) == "Complete"
         assert scene.world.nospace
     assert len(scene.tickets) in range(32, 37)
-    assert (timeless(scene.step(BOTH)), scene.protector.holds) == ("NoTickets", False)
+    assert (timeless(scene.step(BOTH)), scene.protector.is_on_hold_near_quota) == (
+        "NoTickets",
+        False,
+    )
     assert (run(scene, full=scene.live), scene.world.nospace) == ("Complete", False)
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from etcdmaint.errors import AuthenticationFailed, MemberUnreachable, TLSFailed
 from etcdmaint.etcd.transport.access import Access, Tls
-from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.credentials import CredentialCheck
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.protector import AllowedActions
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.clock import FakeClock
 from tests.unit.protection.parts import TARGET, cluster_of, rescuer, using
@@ -20,7 +20,7 @@ WITH_TLS = replace(TARGET, access=Access(Tls(b"")))
 
 
 async def step(protector, target=TARGET, percent=10, **changes):
-    await protector.step(cluster_of(using(percent, **changes)), target, Protection(rescue=True))
+    await protector.step(cluster_of(using(percent, **changes)), target, AllowedActions(rescue=True))
     return protector.condition.status, protector.condition.reason
 
 
@@ -66,9 +66,9 @@ async def test_no_handshake_delays_the_protection_of_an_etcd_that_fills_quickly(
     clock, dialler = FakeClock(stepped=True), Mock(connect=AsyncMock(side_effect=TLSFailed("no")))
     check = CredentialCheck(clock, dialler, 5.0)
     for _ in range(2):
-        assert await check.obstacle(None, WITH_TLS, (), spare=1.0) is None
+        assert await check.obstacle(None, WITH_TLS, (), spare_seconds=1.0) is None
         await clock.advance(700)
-    assert await check.obstacle(None, WITH_TLS, (), spare=15.0)
+    assert await check.obstacle(None, WITH_TLS, (), spare_seconds=15.0)
 
 
 async def test_the_first_sample_ends_starting(monkeypatch):
@@ -81,7 +81,7 @@ async def test_the_first_sample_ends_starting(monkeypatch):
 async def test_a_sample_or_fewer_bytes_in_use_end_live_data_unknown(monkeypatch, live, percent):
     protector, _ = rescuer(monkeypatch, FakeClock(stepped=True))
     assert await step(protector, percent=97) == (None, "LiveDataUnknown")
-    Contents.live_bytes.return_value = live
+    ValueSizeCache.live_bytes.return_value = live
     assert await step(protector, percent=percent) == PROTECTED
 
 

@@ -13,12 +13,12 @@ from etcdmaint.defrag.runner import Runner
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.target import SettingNames
 from etcdmaint.health.room.fit import ValueSizes
-from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.protector import AllowedActions
 from etcdmaint.protection.raft_log_guard import RaftLogGuard
 from etcdmaint.protection.recent_writes import PastWrites
-from etcdmaint.protection.rescue.live_data import LiveData
+from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 
 from .protected import BOTH, RESCUE, fill, on_volume, runs, with_log, with_tickets
@@ -79,7 +79,7 @@ def test_early_compaction_leaves_room_for_a_copy_unless_that_is_lost(
 ):
     on_volume(scene, 8192)
     with_log(scene, held)
-    monkeypatch.setattr(Contents, "latest", ValueSizes.from_size_counts([(MIB, 1600)]))
+    monkeypatch.setattr(ValueSizeCache, "latest", ValueSizes.from_size_counts([(MIB, 1600)]))
     assert timeless(scene.grow(replace(BOTH, rescue=False))) == reason
 
 
@@ -99,7 +99,7 @@ def test_a_process_that_finds_etcd_full_judges_by_the_latest_changes(scene, entr
 
 def test_heartbeats_after_a_burst_do_not_hide_it_from_such_a_process(scene):
     on_volume(scene, 4096)
-    scene.past = PastWrites(latest=600, kept=3000)
+    scene.past = PastWrites(latest_bytes_per_revision=600, uncompacted_revisions=3000)
     assert timeless(fill(scene)) == "NoDiskSpace"
 
 
@@ -196,13 +196,13 @@ def test_a_hold_names_the_writer_and_outlasts_the_log_and_the_process(scene):
         assert (
             "8Gi (stated) with its write-ahead log. Stop price-syncer, and run `etcdmaint rescue`."
         ) in scene.protector.condition.message
-        assert scene.protector.holds
+        assert scene.protector.is_on_hold_near_quota
         with_log(scene, 1)
         assert await fill(scene, BOTH) == "NoDiskSpace"
         scene.protector = None
         return await fill(scene, BOTH)
 
-    assert (timeless(main()), scene.protector.holds) == ("ProtectionHolds", True)
+    assert (timeless(main()), scene.protector.is_on_hold_near_quota) == ("ProtectionHolds", True)
     assert scene.protector.condition.message.endswith(
         "Stop price-syncer, and run `etcdmaint rescue`."
     )
@@ -351,7 +351,7 @@ def test_spent_tickets_and_a_small_file_do_not_let_a_policys_run_pass(scene, spe
 def test_an_estimate_of_too_much_live_data_dismisses_no_hold(scene, monkeypatch):
     on_volume(scene, 8192)
     with_log(scene, 5200)
-    monkeypatch.setattr(LiveData, "estimate", AsyncMock(return_value=1950 * MIB))
+    monkeypatch.setattr(LiveDataMeter, "estimate", AsyncMock(return_value=1950 * MIB))
     assert (timeless(fill(scene)), len(scene.tickets)) == ("NoDiskSpace", 30)
 
 
@@ -360,7 +360,7 @@ def test_an_etcd_that_was_rescued_since_the_sample_keeps_its_tickets(scene):
     with_log(scene, 5200)
     scene.before("range", lambda: scene.world.set_nospace(False))
     timeless(fill(scene))
-    assert (len(scene.tickets), scene.protector.holds) == (256, False)
+    assert (len(scene.tickets), scene.protector.is_on_hold_near_quota) == (256, False)
 
 
 def test_too_much_live_data_is_no_hold(scene):
@@ -377,7 +377,7 @@ def test_a_rescue_that_another_process_has_begun_meanwhile_is_no_hold(scene):
     scene.world.nospace = True
     scene.before("txn", lambda: scene.move_tickets(1))
     assert timeless(scene.step(RESCUE)) == "Rescuing"
-    assert (len(scene.tickets), scene.protector.holds) == (255, False)
+    assert (len(scene.tickets), scene.protector.is_on_hold_near_quota) == (255, False)
 
 
 def test_a_volume_that_cannot_hold_one_fill_of_this_writer_stays_full(scene):
@@ -403,7 +403,7 @@ def test_a_person_is_paged_also_if_something_else_keeps_etcd_full(scene, allowed
             await scene.grow(allowed)
         for _ in range(3):
             await fill(scene, allowed)
-        return scene.protector.holds, scene.protector.condition.message
+        return scene.protector.is_on_hold_near_quota, scene.protector.condition.message
 
     pages, told = timeless(main())
     assert pages
@@ -419,7 +419,7 @@ def test_nobody_is_paged_for_a_writer_that_has_stopped(scene):
         for _ in range(3):
             await scene.sleep(15)
             reason = await scene.step(BOTH)
-        return reason, scene.protector.holds
+        return reason, scene.protector.is_on_hold_near_quota
 
     assert timeless(main()) == ("NoDiskSpace", False)
 
@@ -444,7 +444,7 @@ def test_a_hold_makes_up_for_a_regular_round_and_costs_no_other(scene, pause, ne
     on_volume(scene, 8192)
     with_log(scene, 5200)
     scene.values = ValueSizes.from_size_counts([(MIB, 300)])
-    allowed = Protection(Retention(75, 10, 300, needs_room))
+    allowed = AllowedActions(Retention(75, 10, 300, needs_room))
 
     async def main():
         for percent in range(15, 100, 3):
@@ -502,7 +502,7 @@ def test_a_hold_ends_when_the_regular_compaction_has_made_room(scene):
         scene.use(0.1)
         return await scene.step(BOTH)
 
-    assert (timeless(main()), scene.protector.holds) == ("Protected", False)
+    assert (timeless(main()), scene.protector.is_on_hold_near_quota) == ("Protected", False)
 
 
 @pytest.mark.parametrize(
@@ -525,7 +525,7 @@ def test_a_hold_ends_when_the_regular_compaction_has_made_room(scene):
 def test_a_person_is_warned(scene, monkeypatch, version, sizes, counted, entry, told):
     runs(scene, version)
     scene.target = replace(scene.target, **sizes)
-    monkeypatch.setattr(_log_warning, "read_entry", AsyncMock(return_value=entry))
+    monkeypatch.setattr(_log_warning, "read_bytes_per_revision", AsyncMock(return_value=entry))
     with_log(scene, counted)
     scene.use(1)
 
@@ -547,7 +547,7 @@ def test_a_warning_takes_only_a_full_file_for_a_quota_that_is_not_known(
     for member in scene.world.members.values():
         member.quota = 0
     scene.target = replace(scene.target, memory_size=4 << 30)
-    monkeypatch.setattr(_log_warning, "read_entry", AsyncMock(return_value=MIB))
+    monkeypatch.setattr(_log_warning, "read_bytes_per_revision", AsyncMock(return_value=MIB))
 
     async def main():
         return await log_warning(await scene.connect(), scene.target, is_held=False)

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.api.protection import Incident, IncidentCause, parse_protection_annotation
 from etcdmaint.errors import InvalidInput
-from etcdmaint.protection.incidents import describe, with_incident
+from etcdmaint.protection.incidents import describe_incident, with_incident
 
 add_incident = partial(with_incident, now=datetime(2026, 1, 2, tzinfo=UTC))
 
@@ -27,7 +27,7 @@ def test_replicas_tell_one_story_in_whatever_order_they_write():
     ]
     for order in permutations(accounts):
         (story,) = reduce(add_incident, order * 2, ())
-        assert describe(story) == (
+        assert describe_incident(story) == (
             "etcd refused writes (NOSPACE) for at least 21s. Rescued: disarmed NOSPACE. Members were "
             "blocked for 3.5s in all. 97 % of the latest bytes were configmaps in namespace shop, "
             "written by syncer."

@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import ControllerDeadline, Target
-from etcdmaint.protection.outlook import outlook
+from etcdmaint.protection.outlook import describe_outlook
 from tests.unit.health.observations import observation, status
 
 GIB = 1 << 30
@@ -21,7 +21,7 @@ def said(memory=64, volume=64, *, member=(), heap=None, **fields):
         },
         metrics=dict.fromkeys((1, 2, 3), MemberMetrics(keys=10_000, heap_goal_bytes=heap)),
     )
-    return outlook(replace(Target(seeds=(), **sizes), **fields), seen)
+    return describe_outlook(replace(Target(seeds=(), **sizes), **fields), seen)
 
 
 @pytest.mark.parametrize(

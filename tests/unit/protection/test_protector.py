@@ -29,7 +29,7 @@ from etcdmaint.protection.early_compaction import election as early_compaction
 from etcdmaint.protection.early_compaction import prevention
 from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.rescue.dialler import RescueDialler
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.sampler import ClusterSampler
 from tests.unit.clock import FakeClock
 from tests.unit.protection.parts import GIB, QUOTA, SHORT_PROBE, TARGET, cluster_of, rescuer, using
 
@@ -37,7 +37,7 @@ from tests.unit.protection.parts import GIB, QUOTA, SHORT_PROBE, TARGET, cluster
 async def test_a_quota_that_the_first_scrape_missed_is_known_at_the_next_sample():
     clock, cluster = FakeClock(stepped=True), cluster_of(using(10, db_size_quota=0))
     cluster.metrics.side_effect = [None, MemberMetrics(quota=QUOTA)]
-    sampler = Sampler(clock)
+    sampler = ClusterSampler(clock)
     for _ in range(4):
         await sampler.sample(cluster, TARGET, everyone=False)
         await clock.advance(15)
@@ -45,7 +45,7 @@ async def test_a_quota_that_the_first_scrape_missed_is_known_at_the_next_sample(
 
 
 async def test_a_quota_that_a_quick_restart_has_raised_is_known_at_the_next_sample():
-    sampler = Sampler(FakeClock())
+    sampler = ClusterSampler(FakeClock())
     for term, quota in (7, QUOTA), (8, 2 * QUOTA):
         cluster = cluster_of(using(10, db_size_quota=0, raft_term=term))
         cluster.metrics.return_value = MemberMetrics(quota=quota)
@@ -57,7 +57,7 @@ async def test_a_quota_that_a_quick_restart_has_raised_is_known_at_the_next_samp
 @pytest.mark.parametrize(("percent", "followed"), [(50, 2), (60, 1)])
 async def test_the_leader_is_followed_unless_another_member_is_fuller(percent, followed):
     cluster = cluster_of(using(percent, 1, leader=2), using(50, 2, leader=2))
-    found = await Sampler(FakeClock()).sample(cluster, TARGET, everyone=False)
+    found = await ClusterSampler(FakeClock()).sample(cluster, TARGET, everyone=False)
     assert found.header.member_id == followed
 
 
@@ -66,18 +66,18 @@ async def test_a_step_that_large_values_keep_small_is_followed_by_the_next_at_on
     monkeypatch, size, hurries
 ):
     won = AsyncMock(return_value=True)
-    monkeypatch.setattr(early_compaction.EarlyCompactor, "hold_round", won)
+    monkeypatch.setattr(early_compaction.EarlyCompactor, "start_compaction", won)
     monkeypatch.setattr(prevention, "wait_for_compaction", AsyncMock())
     monkeypatch.setattr(prevention, "read_compacted", AsyncMock(return_value=0))
     monkeypatch.setattr(prevention, "read_key", AsyncMock(return_value=(None, 100)))
     monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 100)))
     values = AsyncMock(return_value=ValueSizes.from_size_counts([(size, 50)]))
-    monkeypatch.setattr(prevention.Contents, "values", values)
+    monkeypatch.setattr(prevention.ValueSizeCache, "values", values)
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
     one, allowed = (
         protector.Protector(deps, AsyncMock(return_value=None), ClusterClient.connect),
-        protector.Protection(Retention(1, 1)),
+        protector.AllowedActions(Retention(1, 1)),
     )
     for percent in range(78, 82):
         pause = await one.step(cluster_of(using(percent)), TARGET, allowed)
@@ -102,9 +102,9 @@ async def test_the_copies_of_another_compactor_are_not_taken_for_writes(
     for percent, metrics in ((80, before), (87, after)):
         cluster = cluster_of(using(percent))
         cluster.metrics.return_value = metrics
-        await one.step(cluster, TARGET, protector.Protection())
+        await one.step(cluster, TARGET, protector.AllowedActions())
         await clock.advance(15)
-    assert one.urgent is urgent
+    assert one.is_quota_near is urgent
 
 
 async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(monkeypatch):
@@ -115,16 +115,18 @@ async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(m
     monkeypatch.setattr(prevention, "read_key", AsyncMock(return_value=(None, 100)))
     monkeypatch.setattr(prevention, "read_changes", read := AsyncMock(return_value=([], 100)))
     values = ValueSizes.from_size_counts([(1000, 1000)])
-    monkeypatch.setattr(prevention.Contents, "values", AsyncMock(return_value=values))
+    monkeypatch.setattr(prevention.ValueSizeCache, "values", AsyncMock(return_value=values))
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
     one = protector.Protector(deps, find_cause, ClusterClient.connect)
     reasons = []
     urgent = []
     for percent in range(80, 96):
-        await one.step(cluster_of(using(percent)), TARGET, protector.Protection(Retention(1, 1)))
+        await one.step(
+            cluster_of(using(percent)), TARGET, protector.AllowedActions(Retention(1, 1))
+        )
         reasons.append(one.condition.reason)
-        urgent.append(one.urgent)
+        urgent.append(one.is_quota_near)
         await clock.advance(1)
     assert reasons == ["Protected"] + 15 * ["PermissionDenied"]
     assert urgent == [False] + 15 * [True]
@@ -207,7 +209,7 @@ async def test_the_promise_is_judged_by_the_size_after_a_compaction(
     one, _ = rescuer(monkeypatch, FakeClock(stepped=True), probes=probes, live=live * GIB)
     sizes = {"db_size": 7 * GIB, "db_size_in_use": 6 * GIB, "db_size_quota": 8 * GIB}
     cluster = cluster_of(using(0, **sizes | changes))
-    await one.step(cluster, replace(TARGET, **settings), protector.Protection(rescue=True))
+    await one.step(cluster, replace(TARGET, **settings), protector.AllowedActions(rescue=True))
     assert one.condition.reason == reason
 
 
@@ -221,18 +223,21 @@ async def test_the_promise_is_judged_by_the_size_after_a_compaction(
     ],
 )
 async def test_a_stated_quota_that_the_samples_contradict_is_not_believed(samples, believed):
-    sampler, stated = Sampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
+    sampler, stated = ClusterSampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
     for percent, errors in samples:
         await sampler.sample(
             cluster_of(using(percent, db_size_quota=0, errors=errors)), stated, everyone=False
         )
-    assert (sampler.sizes[1].quota == QUOTA, sampler.believed(stated) == stated) == (believed,) * 2
+    assert (
+        sampler.sizes[1].quota == QUOTA,
+        sampler.without_disproved_settings(stated) == stated,
+    ) == (believed,) * 2
     corrected = replace(TARGET, quota_bytes=2 * QUOTA)
-    assert sampler.believed(corrected) == corrected
+    assert sampler.without_disproved_settings(corrected) == corrected
 
 
 async def test_one_file_at_the_stated_quota_explains_the_alarm():
-    sampler, stated = Sampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
+    sampler, stated = ClusterSampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
     for errors in (), ("memberID:2 alarm:NOSPACE ",):
         members = (
             using(40, member_id, db_size=size, db_size_quota=0, errors=errors)
@@ -240,7 +245,7 @@ async def test_one_file_at_the_stated_quota_explains_the_alarm():
         )
         await sampler.sample(cluster_of(*members), stated, everyone=False)
     assert sampler.alarms
-    assert sampler.believed(stated) == stated
+    assert sampler.without_disproved_settings(stated) == stated
 
 
 async def test_a_member_that_stays_down_ends_the_promise_of_a_rescue(monkeypatch):
@@ -250,7 +255,7 @@ async def test_a_member_that_stays_down_ends_the_promise_of_a_rescue(monkeypatch
         cluster = cluster_of(*(using(10, member_id) for member_id in (1, 2, 3)))
         if not answers:
             cluster.statuses.return_value[3] = RPCTimeout("silent")
-        await clock.advance(await one.step(cluster, TARGET, protector.Protection(rescue=True)))
+        await clock.advance(await one.step(cluster, TARGET, protector.AllowedActions(rescue=True)))
         reasons.append(one.condition.reason)
     assert reasons == [*11 * ["Protected"], "MemberUnreachable", "Protected"]
 
@@ -259,7 +264,7 @@ async def test_no_promise_is_made_beside_a_member_that_was_never_seen(monkeypatc
     one, _ = rescuer(monkeypatch, FakeClock(stepped=True))
     cluster = cluster_of(*(using(10, member_id) for member_id in (1, 2, 3)))
     cluster.statuses.return_value[3] = RPCTimeout("silent")
-    await one.step(cluster, TARGET, protector.Protection(rescue=True))
+    await one.step(cluster, TARGET, protector.AllowedActions(rescue=True))
     assert one.condition.reason == "MemberUnreachable"
 
 
@@ -268,7 +273,7 @@ async def test_an_outage_right_after_a_rescue_is_not_called_rescued(monkeypatch)
     healer.heal.side_effect = [Condition(True, "Rescued", "Rescued: all."), None]
     full = cluster_of(using(100, errors=("memberID:1 alarm:NOSPACE ",)))
     for _ in range(2):
-        await one.step(full, TARGET, protector.Protection(rescue=True))
+        await one.step(full, TARGET, protector.AllowedActions(rescue=True))
     assert [each.action for each in one.incidents] == ["Rescued: all.", None]
 
 
@@ -282,7 +287,7 @@ async def test_a_clock_that_was_ahead_neither_misdates_nor_hides_later_outages(m
         """It lasts ten seconds, in which the clock makes this step."""
         for outcome in (None, Condition(True, "Rescued", "Rescued: disarmed NOSPACE.")):
             healer.heal.return_value = outcome
-            await one.step(full, TARGET, protector.Protection(rescue=True))
+            await one.step(full, TARGET, protector.AllowedActions(rescue=True))
             ahead[0] += step if outcome is None else timedelta()
             await clock.advance(10)
 

@@ -11,7 +11,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import RaftLogCounters
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.protection import recent_writes
-from etcdmaint.protection.early_compaction.growth import Growth
+from etcdmaint.protection.early_compaction.growth import GrowthTracker
 from etcdmaint.protection.recent_writes import PastWrites, RecentWrites, read_past_writes
 from tests.unit.health.observations import status
 
@@ -23,7 +23,7 @@ class Samples:
     """A member that is sampled every 5 seconds."""
 
     def __init__(self, *, has_metrics=False):
-        self.writes, self.growth, self.has_metrics = RecentWrites(), Growth(), has_metrics
+        self.writes, self.growth, self.has_metrics = RecentWrites(), GrowthTracker(), has_metrics
         self.at = self.revision = self.index = self.stored = self.logged = 0
         self.take()
 
@@ -47,8 +47,8 @@ class Samples:
                 told,
                 page if self.has_metrics else None,
                 quota=QUOTA,
-                total=self.growth.written,
-                rate=self.growth.rate,
+                total=self.growth.written_bytes,
+                rate=self.growth.bytes_per_second,
                 is_extrapolated=self.growth.is_extrapolated,
             )
         return self.writes.writer
@@ -58,7 +58,7 @@ def test_a_steady_writer_is_described_as_it_is():
     samples = Samples()
     writer = samples.take(100, 100_000, times=60)
     assert (writer.entry_bytes, writer.rate, writer.logged_per_stored_byte) == (100_000, 2 * MB, 1)
-    assert (writer.recent_bytes, samples.writes.is_watched) == (310 * MB, True)
+    assert (writer.recent_bytes, samples.writes.has_seen_filling_writes) == (310 * MB, True)
 
 
 @pytest.mark.parametrize("how", [{"member": 2}, {"obscured": True, "write_rate": 20 * MB}])
@@ -118,7 +118,7 @@ def test_the_writer_that_has_filled_etcd_is_remembered_while_it_is_refused():
 def test_writes_that_were_not_watched(written):
     samples = Samples()
     samples.take(written, MB)
-    assert not samples.writes.is_watched
+    assert not samples.writes.has_seen_filling_writes
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ def test_writes_that_were_not_watched(written):
     ],
 )
 def test_the_history_shows_the_larger_of_its_mean_and_the_latest_changes(past, live, entry):
-    assert past.entry(QUOTA, live * MB, QUOTA) == entry
+    assert past.raft_entry_bytes(QUOTA, live * MB, QUOTA) == entry
 
 
 async def test_the_latest_changes_count_by_revision_and_as_far_as_they_were_read(monkeypatch):

@@ -8,8 +8,13 @@ import pytest
 
 from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.protection.protector import IDLE_PAUSE, Protection, Protector, rescue_dependencies
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.protector import (
+    IDLE_PAUSE_SECONDS,
+    AllowedActions,
+    Protector,
+    rescue_dependencies,
+)
+from etcdmaint.protection.sampler import ClusterSampler
 from tests.unit.clock import FakeClock
 from tests.unit.protection.parts import QUOTA, TARGET, cluster_of, using
 
@@ -27,13 +32,16 @@ async def test_a_bumped_revision_is_no_burst_and_a_burst_is_no_restore(raft_inde
     deps = rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
     one = Protector(deps, AsyncMock(), ClusterClient.connect)
     for cluster in (cluster_of(using(10)), cluster_of(using(20)), bumped(15, raft_index)):
-        await clock.advance(IDLE_PAUSE)
-        await one.step(cluster, TARGET, Protection())
-    assert (one.urgent, one.pause == IDLE_PAUSE) == (not restored, restored)
+        await clock.advance(IDLE_PAUSE_SECONDS)
+        await one.step(cluster, TARGET, AllowedActions())
+    assert (one.is_quota_near, one.seconds_until_next_sample == IDLE_PAUSE_SECONDS) == (
+        not restored,
+        restored,
+    )
 
 
 async def test_a_bumped_revision_does_not_contradict_the_stated_quota():
-    sampler, stated = Sampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
+    sampler, stated = ClusterSampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
     for cluster in (cluster_of(using(101, db_size_quota=0)), bumped(50, 4, db_size_quota=0)):
         await sampler.sample(cluster, stated, everyone=False)
-    assert (sampler.contradiction, sampler.sizes[1].quota) == ("", QUOTA)
+    assert (sampler.quota_contradiction, sampler.sizes[1].quota) == ("", QUOTA)

@@ -3,8 +3,8 @@
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.protection.incidents import news_in, with_incident
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.incidents import incidents_with_new_action, with_incident
+from etcdmaint.protection.protector import AllowedActions
 from tests.unit.clock import FakeClock
 from tests.unit.protection.parts import TARGET, cluster_of, rescuer, using
 
@@ -22,7 +22,7 @@ class Replica:
         """Return the action of the outage, 15 seconds after the last step."""
         await self.clock.advance(15)
         self.healer.heal.return_value, self.healer.is_overtaken = outcome, overtaken
-        await self.protector.step(cluster_of(status), TARGET, Protection(rescue=rescue))
+        await self.protector.step(cluster_of(status), TARGET, AllowedActions(rescue=rescue))
         (outage,) = self.protector.incidents
         return outage.action
 
@@ -50,7 +50,9 @@ async def test_the_rescuer_has_time_to_report_before_the_refusal_is_told(refused
     )
     (ours,) = refused.protector.incidents
     recorded = (ours.model_copy(update={"action": "Rescued: disarmed NOSPACE."}),)
-    assert news_in(with_incident(recorded, ours, ours.last_seen_at), recorded) == []
+    assert (
+        incidents_with_new_action(with_incident(recorded, ours, ours.last_seen_at), recorded) == []
+    )
 
 
 async def test_its_own_rescue_is_the_last_word(refused):

@@ -48,7 +48,9 @@ def test_the_first_step_names_each_missing_size_and_stating_it_ends_that(scene, 
 
 def test_the_operator_names_the_object_of_both_fields_once_and_no_user():
     fields = SettingNames(volume_size="spec.a of the Object", memory_size="spec.b of the Object")
-    found = UnknownSizes(fields, volume=True, memory=True).ahead(compacts_early=True, rescues=True)
+    found = UnknownSizes(fields, volume=True, memory=True).condition_before_outage(
+        compacts_early=True, rescues=True
+    )
     assert "set spec.a and spec.b of the Object. Until then" in found.message
 
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.purge.outline import outline_of
+from etcdmaint.purge.outline import deletion_metadata_of
 
 AT = "2027-01-01T00:00:00Z"
 
@@ -84,5 +84,5 @@ def test_an_object_has_finished_only_by_a_final_sign_and_may_run_otherwise(
     resource, status, is_final
 ):
     at = Keyspace().locate(f"/registry/{resource}/ci/a".encode())
-    outline = outline_of(at, json.dumps({"metadata": {}, "status": status}).encode())
-    assert (bool(outline.ending), outline.may_run) == (is_final, not is_final)
+    outline = deletion_metadata_of(at, json.dumps({"metadata": {}, "status": status}).encode())
+    assert (bool(outline.final_state), outline.may_be_running) == (is_final, not is_final)

@@ -99,7 +99,7 @@ def protect(
     from etcdmaint.cli.protection.protecting import serve
     from etcdmaint.observability.logging import LogFormat, configure
     from etcdmaint.protection.early_compaction.growth import Retention
-    from etcdmaint.protection.protector import Protection
+    from etcdmaint.protection.protector import AllowedActions
 
     if keep_when_critical and keep_when_critical > keep:
         raise InvalidInput("--keep-when-critical", "must not be longer than --keep")
@@ -111,6 +111,6 @@ def protect(
     configure(LogFormat(log_format))
     interval = compaction_interval or 0.0
     retention = Retention(keep, keep_when_critical or keep, interval, regular_needs_room=True)
-    allowed = Protection(retention, rescue=not no_rescue)
+    allowed = AllowedActions(retention, rescue=not no_rescue)
     stopped = run_in_new_loop(serve(connection, limits, allowed, interval, listen_address, name))
     return ExitCode.DONE if stopped else ExitCode.INTERRUPTED

@@ -24,7 +24,7 @@ from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction, largest_copy
 from etcdmaint.health.room.members import known_disks, read_members
-from etcdmaint.protection.rescue.live_data import LiveData
+from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.room.quota_usage import quota_usage
 
@@ -138,7 +138,7 @@ class DiskCheck:
                 member, _ = await ask_any_voter(
                     cluster, lambda voter: voter.status(timeout=self._timeout)
                 )
-                live_data = LiveData(SystemClock(), self._timeout)
+                live_data = LiveDataMeter(SystemClock(), self._timeout)
                 try:
                     self._live = await live_data.count_values(member, self._revision)
                 except RevisionCompacted:

@@ -225,10 +225,12 @@ async def _check_rescue(connection: ConnectionOptions, call: AdvisedCall) -> str
         reporter=terminal,
         connect=connection.connect,
         without_alarm=call.without_alarm,
-    ).look()
+    ).preview()
     async with await connection.open() as cluster:
         _, root = await ask_any_voter(cluster, lambda member: is_root(member, timeout))
-        if root and (call.without_alarm or (findings.full and findings.drops_history())):
+        if root and (
+            call.without_alarm or (findings.members_with_nospace and findings.drops_history())
+        ):
             disks = DiskCheck(connection.target, timeout)
             if lacking := await disks.why_copies_may_not_fit(cluster):
                 return _describe_refusal(lacking)

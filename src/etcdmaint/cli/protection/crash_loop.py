@@ -33,7 +33,7 @@ from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, StopR
 from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.kube.pods.state import PodState
-from etcdmaint.protection.rescue.rescue import Rescue, Rescued
+from etcdmaint.protection.rescue.rescue import Rescue, RescueOutcome
 from etcdmaint.quantities import rough_duration
 
 BACK_OFF = 360.0
@@ -98,9 +98,9 @@ class CrashLoop:
         """
 
         async def is_worth_repeating(reason: str, began: float) -> bool:
-            # `harms`: a defragmentation has restarted a member or filled its disk, and another attempt would do
+            # `would_harm_a_member`: a defragmentation has restarted a member or filled its disk, and another attempt would do
             # so again.
-            if rescue.harms or terminal.asked_to_stop.is_set():
+            if rescue.would_harm_a_member or terminal.asked_to_stop.is_set():
                 return False
             has_waited = terminal.clock.monotonic() - began > self._cycle
             needed_members = len(self.pods.statefulset.pods) - len(self.accept_down)
@@ -136,7 +136,7 @@ class CrashLoop:
             else:
                 reason = (
                     result.reason
-                    if isinstance(result, Rescued) and result.ending in _TRANSIENT_ENDINGS
+                    if isinstance(result, RescueOutcome) and result.ending in _TRANSIENT_ENDINGS
                     else ""
                 )
                 if not (reason and retries_left and await is_worth_repeating(reason, began)):

@@ -13,7 +13,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.room.members import read_members
 from etcdmaint.health.room.next_fill import overload_to_warn_of, smallest_quota
-from etcdmaint.protection.recent_writes import read_entry
+from etcdmaint.protection.recent_writes import read_bytes_per_revision
 
 # A member that is down must not prolong the outage.
 _TIMEOUT_SECONDS = 1.0
@@ -34,7 +34,7 @@ async def log_warning(cluster: ClusterClient, target: Target, *, is_held: bool) 
     quota = smallest_quota(each.quota for each in sizes_for_fill(target, survey))
     # Reading the history prolongs the outage, so it is read only if the size of an entry matters.
     if overload := overload_to_warn_of(target, survey, quota, math.inf):
-        entry = await read_entry(cluster.client(answering[0]))
+        entry = await read_bytes_per_revision(cluster.client(answering[0]))
         overload = overload_to_warn_of(target, survey, quota, entry)
     if overload:
         return f"{_STOP_WRITER_FIRST} If it fills etcd once more, {overload.member} {overload.why}"

@@ -18,7 +18,7 @@ from etcdmaint.compaction.compactor import Compactors, RoundCounter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.diagnosis.measuring.latest_writer import latest_writer
 from etcdmaint.etcd.target import Target
-from etcdmaint.protection.protector import Protection, rescue_dependencies
+from etcdmaint.protection.protector import AllowedActions, rescue_dependencies
 from etcdmaint.protection.rescue.progress import LoggedProgress, log
 from etcdmaint.protection.service import ProtectionService
 
@@ -29,7 +29,7 @@ KIND = "Standalone"
 async def serve(
     connection: ConnectionOptions,
     limits: dict[str, Any],
-    allowed: Protection,
+    allowed: AllowedActions,
     interval: float,
     listen_address: str | None,
     name: str,

@@ -1,7 +1,7 @@
 """Shows the plan of a rescue, how it ended, and what to do next.
 
 A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms the NOSPACE alarm.
-It may take several *runs* (`sweeps`), passes of defragmentation over the members. A run has a row for each
+It may take several *runs* (`runs`), passes of defragmentation over the members. A run has a row for each
 member, and *notes*: sentences, each with a reason, by which `note_texts_for` finds them. A *brake* denies new objects of
 one resource for a time. *Headroom* is the quota's last tenth.
 """
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from etcdmaint.cli.storage.scan_report import ScannedResource
     from etcdmaint.defrag.record import RunOutcome, RunOver
     from etcdmaint.etcd.types import MemberStatus
-    from etcdmaint.protection.rescue.rescue import Findings, Rescued
+    from etcdmaint.protection.rescue.rescue import RescueOutcome, RescuePreview
 
 _NOT_DUE = ("NotSelected", "BelowThreshold", "Learner")
 
@@ -186,13 +186,13 @@ def refused(
     return RescueResult(CODES[refusal.ending], refusal.reason, f"not now: {why}", advice)
 
 
-def refused_for_room(refusal: RunOver, findings: Findings, flags: str) -> RescueResult:
+def refused_for_room(refusal: RunOver, findings: RescuePreview, flags: str) -> RescueResult:
     """Return the result of a rescue that a disk or the quota has no room for. `flags` are as for `refused`."""
     advice = "nothing was touched"
     if refusal.reason == NoDiskSpace.reason:
         advice += "; run this again then; --volume-size overrides a stated or measured size"
     # The rescue assumes that live values are copied, as its defragmentation does. A small file needs none.
-    if findings.full and any(
+    if findings.members_with_nospace and any(
         row.db_size_before and row.db_size_before <= HEADROOM_LIMIT * (row.quota_bytes or 0)
         for row in findings.rows
     ):
@@ -206,7 +206,7 @@ def refused_for_room(refusal: RunOver, findings: Findings, flags: str) -> Rescue
 
 
 def result_of(
-    rescued: Rescued,
+    rescued: RescueOutcome,
     largest: tuple[ScannedResource, ...],
     *,
     with_brake: bool = False,
@@ -247,10 +247,10 @@ def result_of(
         reason,
         rescued.message,
         advice,
-        rescued.compacted,
-        tuple(map(DefragResult, rescued.sweeps)),
+        rescued.compacted_revision,
+        tuple(map(DefragResult, rescued.runs)),
         largest,
-        brake=rescued.braked.message if rescued.braked else "",
+        brake=rescued.brake_outcome.message if rescued.brake_outcome else "",
         blames_live_data=blames_live_data,
     )
 
@@ -283,9 +283,9 @@ def _unsafe_advice(versions: tuple[str, ...]) -> str:
     return f"upgrade etcd, or save a snapshot and run this again with {flags}"
 
 
-def _full_files(rescued: Rescued) -> list[tuple[int, int]]:
+def _full_files(rescued: RescueOutcome) -> list[tuple[int, int]]:
     """Return size and quota of the files that the last run has left without headroom."""
-    rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
+    rows = rescued.runs[-1].state.rows if rescued.runs else ()
     files = [
         (row.db_size_after, row.quota_bytes)
         for row in rows
@@ -294,9 +294,9 @@ def _full_files(rescued: Rescued) -> list[tuple[int, int]]:
     return [(size, quota) for size, quota in files if size > HEADROOM_LIMIT * quota]
 
 
-def _files(rescued: Rescued) -> Files:
+def _files(rescued: RescueOutcome) -> Files:
     """Return size and quota of all files. A member that was skipped may have the largest quota."""
-    rows = rescued.sweeps[-1].state.rows
+    rows = rescued.runs[-1].state.rows
     return [
         (row.db_size_after or row.db_size_before or 0, row.quota_bytes)
         for row in rows
@@ -304,7 +304,7 @@ def _files(rescued: Rescued) -> Files:
     ]
 
 
-def _other_cause_advice(rescued: Rescued) -> str:
+def _other_cause_advice(rescued: RescueOutcome) -> str:
     """Say what to do if something other than live data keeps NOSPACE armed; else "".
 
     The causes, in this order: a member is cut off; the last run has left no file without headroom, so a
@@ -313,10 +313,10 @@ def _other_cause_advice(rescued: Rescued) -> str:
     from etcdmaint.defrag.presence import CUT_OFF_REMEDY
 
     # A member that this command cannot reach arms NOSPACE again.
-    if rescued.cut_off:
+    if rescued.has_cut_off_member:
         return f"{CUT_OFF_REMEDY.lower()}, then run this again"
     full = _full_files(rescued)
-    if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
+    if rescued.runs and (last := rescued.runs[-1].state).rows and not full:
         if last.note_texts_for(NoteReason.LEARNER_FULL):
             return (
                 f"etcd does not defragment a learner: stop it, run `{offline_commands.DEFRAGMENT}` as root on "
@@ -332,7 +332,9 @@ def _other_cause_advice(rescued: Rescued) -> str:
     return ""
 
 
-def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kubernetes: bool) -> str:
+def _live_data_advice(
+    rescued: RescueOutcome, profile: str, *, with_brake: bool, kubernetes: bool
+) -> str:
     """Return the advice for live data that fills the quota: raise the quota, or delete data.
 
     `kubernetes`: the data may be Kubernetes objects, so that a brake can help.
@@ -357,7 +359,7 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
     return advice
 
 
-def _all_have_headroom(findings: Findings) -> bool:
+def _all_have_headroom(findings: RescuePreview) -> bool:
     """Return whether every file is known to be small enough for NOSPACE to be disarmed."""
     return bool(findings.rows) and all(
         row.db_size_before and row.db_size_before <= HEADROOM_LIMIT * (row.quota_bytes or 0)
@@ -366,13 +368,13 @@ def _all_have_headroom(findings: Findings) -> bool:
 
 
 def plan_steps(
-    findings: Findings, keep: float, share: Fraction, brake_step: str, *, without_alarm: bool
+    findings: RescuePreview, keep: float, share: Fraction, brake_step: str, *, without_alarm: bool
 ) -> list[str]:
     """Return the steps of the rescue. The arguments are those of `show_plan`."""
     tell_others = "tell any other compactor how much history was dropped"
-    if not (findings.full or without_alarm):
+    if not (findings.members_with_nospace or without_alarm):
         return [tell_others]
-    kept_revisions = findings.head - findings.compacted
+    kept_revisions = findings.head_revision - findings.compacted_revision
     when = f", after {format_duration(keep)}" if keep else ""
     counted = f"{findings.live_keys} " if findings.live_keys else ""
     history = (
@@ -408,7 +410,7 @@ def plan_steps(
 
 
 def show_plan(
-    findings: Findings,
+    findings: RescuePreview,
     keep: float,
     share: Fraction,
     brake_step: str,
@@ -420,18 +422,20 @@ def show_plan(
     `keep` is the wait before history is dropped, in seconds. NOSPACE is disarmed once every file is below this
     `share` of its quota.
     """
-    # `full` names the members with NOSPACE. Without any, only a rescue's last step is left: to announce the
+    # `members_with_nospace` names the members with NOSPACE. Without any, only a rescue's last step is left: to announce the
     # compaction to the other compactors.
-    if not (findings.full or without_alarm):
+    if not (findings.members_with_nospace or without_alarm):
         print_line("NOSPACE is not armed: this etcd takes writes.")
         print_line(
-            f"History is dropped up to revision {findings.compacted}, but the API servers were not told."
+            f"History is dropped up to revision {findings.compacted_revision}, but the API servers were not told."
         )
         print_line("An interrupted rescue leaves etcd like this, and so does `etcdctl compact`.")
         print_line("What will be done: tell the API servers. No data is changed.")
         return
-    if findings.full:
-        print_line(f"NOSPACE is armed for {', '.join(findings.full)}: etcd takes no writes.")
+    if findings.members_with_nospace:
+        print_line(
+            f"NOSPACE is armed for {', '.join(findings.members_with_nospace)}: etcd takes no writes."
+        )
     else:
         print_line("NOSPACE is not armed. The compaction may arm it until the rescue has ended.")
     print_line()
@@ -456,9 +460,9 @@ def show_plan(
         reason="FIRST" if before_compaction else "",
     )
     print_line()
-    if findings.holder:
+    if findings.lock_holder:
         print_line(
-            f"Another run, by {findings.holder}, is taken over. Make sure that it has ended."
+            f"Another run, by {findings.lock_holder}, is taken over. Make sure that it has ended."
         )
         print_line()
     print_line("What will be done, one member at a time, each step only if still needed:")
@@ -468,7 +472,7 @@ def show_plan(
     warnings = list(findings.warnings)
     # A full etcd cannot store the lock. Keys that were written in advance, *tickets*, replace it, and here
     # there are too few.
-    if not findings.lockable:
+    if not findings.has_enough_tickets:
         warnings.append(
             "While etcd is full, this command cannot keep others from defragmenting it. Make sure that no "
             "other person or tool does"

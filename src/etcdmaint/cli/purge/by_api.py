@@ -3,7 +3,7 @@
 The command calls `purge_by_api`. That proves that the API server uses this etcd, shows the objects, asks, and
 leaves the deletions to `purge.deletion.api_run`.
 
-To delete a Pod or an object with finalizers, the API server first writes it again. `objects.written` counts
+To delete a Pod or an object with finalizers, the API server first writes it again. `objects.rewritten_count` counts
 those. *Dependents* are the objects that the selected ones own.
 """
 
@@ -27,7 +27,7 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Location
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.objects.finished import PODS
-from etcdmaint.purge.deletion.api_deleter import Deleter
+from etcdmaint.purge.deletion.api_deleter import ApiDeleter
 from etcdmaint.purge.deletion.api_run import PurgeByApi
 from etcdmaint.purge.deletion.disk_check import require_disk_room
 from etcdmaint.purge.deletion.purged_etcd import has_nospace
@@ -44,26 +44,26 @@ async def purge_by_api(request: PurgeRequest, rate: int) -> int:
         selection = replace(request.selection, now=api.server_now(), namespaced=served.namespaced)
         is_full = await has_nospace(etcd.cluster)
         # The preview needs the values. Under NOSPACE, they also show which objects cannot be deleted.
-        keys_only = selection.by_key and not (is_full or request.has_preview)
+        keys_only = selection.needs_only_keys and not (is_full or request.has_preview)
         async with reading_cluster(connection, scope, keys_only=keys_only) as counting_etcd:
             count = await request.count(
                 counting_etcd, selection, served.kind, values_are_read=not keys_only
             )
-        objects = count.found
-        examples = request.examples(objects) or request.examples(count.kept.objects)
+        objects = count.to_delete
+        examples = request.examples(objects) or request.examples(count.not_disposable.objects)
         # If no object proves that the API server uses this etcd, `check_etcd` proves it or raises.
         if not await _has_one_of(api, served, examples):
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
         result.warn_of_unread(has_keys=scope.chain is not None)
         preview = Preview(request, count, (objects,))
         # Under NOSPACE, etcd refuses the write that the API server needs to delete these objects.
-        blocked = objects.written if is_full else 0
-        if result.dry_run or blocked == objects.number:
+        blocked = objects.rewritten_count if is_full else 0
+        if result.dry_run or blocked == objects.count:
             result.failed += Counter({UNDER_NOSPACE: blocked})
             return preview.as_result()
         if blocked:
             console.print_note(f"{blocked} cannot be deleted now: {UNDER_NOSPACE}")
-        deleter = Deleter(api, served, SystemClock(), rate, result)
+        deleter = ApiDeleter(api, served, SystemClock(), rate, result)
         purging = PurgeByApi(
             etcd=purged_etcd(request, etcd),
             environment=CommandEnvironment(connection, etcd),
@@ -71,8 +71,8 @@ async def purge_by_api(request: PurgeRequest, rate: int) -> int:
             result=result,
             history_seconds=request.history,
         )
-        # Without `relatives_at`, the count has not read the dependents.
-        if count.relatives_at is None:
+        # Without `relatives_revision`, the count has not read the dependents.
+        if count.relatives_revision is None:
             await purging.find_dependents(served, request.namespace)
         else:
             await purging.use_dependents(served, count.relatives)
@@ -81,9 +81,9 @@ async def purge_by_api(request: PurgeRequest, rate: int) -> int:
         preview.before_deletion()
         if not request.yes:
             # Pods are written again even if they could not be read.
-            rewritten = objects.number if request.resource == PODS else objects.written
+            rewritten = objects.count if request.resource == PODS else objects.rewritten_count
             compacting = await purging.count_compactions(objects, rewritten)
-            if not console.confirm(question(max(objects.number / rate, 1), compacting)):
+            if not console.confirm(question(max(objects.count / rate, 1), compacting)):
                 return ExitCode.FAILED
         if blocked and request.is_for_people:
             # The advice was printed above.

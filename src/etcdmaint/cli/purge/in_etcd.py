@@ -63,7 +63,7 @@ async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: 
             request.selection, now=clock.now(), namespaced=resource.namespaced, readable=True
         )
         count = await request.count(etcd, selection, resource.kind)
-        objects = count.found
+        objects = count.to_delete
         result.warn_of_unread(has_keys=scope.chain is not None)
         deleter = KeyDeleter(
             etcd.cluster, clock, etcd.timeout, result, are_events=are_events, rate=rate
@@ -74,15 +74,17 @@ async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: 
             deleter=deleter,
             result=result,
             history_seconds=request.history,
-            plain=objects,
+            plain_objects=objects,
             nospace_armed=await has_nospace(etcd.cluster, etcd.timeout),
         )
-        if objects.number and not are_events:
+        if objects.count and not are_events:
             # Objects whose dependents Kubernetes' garbage collector writes again need more room. They move from
-            # `purge.plain` to `purge.owners`.
+            # `purge.plain_objects` to `purge.owners`.
             await purge.set_owners_apart(resource, count.relatives)
-            request.name_examples(purge.plain if purge.plain.number else purge.owners)
-        preview = Preview(request, count, (purge.plain, purge.owners))
+            request.name_examples(
+                purge.plain_objects if purge.plain_objects.count else purge.owners
+            )
+        preview = Preview(request, count, (purge.plain_objects, purge.owners))
         if result.dry_run or not result.to_delete:
             return preview.as_result()
         warnings = await purge.check_disks()
@@ -92,7 +94,7 @@ async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: 
         for warning in warnings:
             console.print_note(f"warning: {warning}")
         if not request.yes:
-            needing_room = purge.owners if purge.owners.number else purge.plain
+            needing_room = purge.owners if purge.owners.count else purge.plain_objects
             compacting = await purge.count_compactions(needing_room)
             if not console.confirm(question(purge.least_seconds, compacting)):
                 return ExitCode.FAILED
@@ -182,12 +184,12 @@ async def _describe(request: PurgeRequest, etcd: ClusterReading) -> None:
         names[_MAX_HOOKS_NAMED:] = [f"and {len(names) - _MAX_HOOKS_NAMED} more"]
     including = f", including {', '.join(names)}" if names else ""
     console.print_detail(f"Skipped: authorization, audit and admission{including}.")
-    # `elsewhere`: this etcd stores only some resources, and the webhooks' configurations are in another.
-    if hooks.unread or hooks.elsewhere:
+    # `are_in_another_etcd`: this etcd stores only some resources, and the webhooks' configurations are in another.
+    if hooks.unreadable_count or hooks.are_in_another_etcd:
         why = (
             "this etcd does not have them"
-            if hooks.elsewhere
-            else f"{hooks.unread} could not be read"
+            if hooks.are_in_another_etcd
+            else f"{hooks.unreadable_count} could not be read"
         )
         console.print_detail(f"Not known: which webhooks and policies match, since {why}.")
     if not request.yes:

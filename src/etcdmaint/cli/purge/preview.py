@@ -3,7 +3,7 @@
 `by_api` and `in_etcd` print this preview before their question, or as the result of a dry run.
 
 With --disposable, only objects whose deletion is known to set nothing off are deleted. The others are *kept*.
-`ROWS` describes the kinds that this flag knows. *Dependents* are the objects that the selected ones own.
+`RULE_BY_RESOURCE` describes the kinds that this flag knows. *Dependents* are the objects that the selected ones own.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from etcdmaint.cli import console
 from etcdmaint.cli.purge.request import PurgeRequest
 from etcdmaint.cli.purge.result import NAME_FORMAT, name_of
 from etcdmaint.compression.resources import Location, resource_display_name
-from etcdmaint.purge.count import UNKNOWN, Count, ObjectsToDelete, count_labels
+from etcdmaint.purge.count import UNKNOWN, ObjectsToDelete, SelectionCount, count_labels
 from etcdmaint.purge.deletion.compaction_count import CompactionCount
 from etcdmaint.purge.label_counts import LabelBreakdown
 from etcdmaint.purge.last_write import CREATED_LATELY, NOT_DATED, UPDATED_LATELY, WRITTEN_EARLIER
-from etcdmaint.purge.safety.disposable import ROWS, SECRETS, Reason, Resource
+from etcdmaint.purge.safety.disposable import RULE_BY_RESOURCE, SECRETS, ObjectionReason, Resource
 from etcdmaint.quantities import format_count, format_list
 
 # The keys are the age groups in the objects' descriptions. `AGES` in `etcdmaint.purge.count` has their bounds.
@@ -42,12 +42,12 @@ _MAX_NAMESPACES: Final = 5
 class Preview:
     """Describes the objects that a count has found. `going` are those that are to be deleted.
 
-    The *count* is the scan of etcd that has found them. Its `relatives.of` returns, by resource, how many
+    The *count* is the scan of etcd that has found them. Its `relatives.count_dependents` returns, by resource, how many
     objects they own, and how many unreadable ones they may own.
     """
 
     def __init__(
-        self, request: PurgeRequest, count: Count, going: Sequence[ObjectsToDelete]
+        self, request: PurgeRequest, count: SelectionCount, going: Sequence[ObjectsToDelete]
     ) -> None:
         self._request = request
         self._result = request.result
@@ -77,7 +77,7 @@ class Preview:
         del self._selectors[""]
         del self._creators[""]
         # Up to three labels by which the user could narrow the selection.
-        self._labels = count_labels(going).dividing() if count.with_labels else []
+        self._labels = count_labels(going).best_dividing_labels() if count.with_labels else []
 
     def as_result(self) -> int:
         """Write the result of a dry run, or of a purge that can delete nothing. Return the exit code."""
@@ -105,7 +105,7 @@ class Preview:
         # With --yes, a script is assumed, unless --in-etcd or --disposable is given.
         has_reader = not request.yes or result.in_etcd or request.selection.disposable
         if not (request.is_for_people and has_reader):
-            if unread := self._count.relatives.unread:
+            if unread := self._count.relatives.unreadable_count:
                 objects = format_count(unread, "object", "objects")
                 console.print_note(f"warning: {objects} could not be read, and may be dependents")
             return
@@ -127,8 +127,8 @@ class Preview:
             console.print_line(name_of(location))
         if self._result.no_match:
             console.print_note(f"nothing matches: {self._result.no_match}")
-        if self._result.kept:
-            console.print_note(f"--disposable leaves out {self._result.kept} more")
+        if self._result.not_disposable_count:
+            console.print_note(f"--disposable leaves out {self._result.not_disposable_count} more")
         for reason, number in self._result.failed.items():
             console.print_note(f"{number} cannot be deleted now: {reason}")
 
@@ -148,8 +148,8 @@ class Preview:
         """Yield the lines about the objects' namespaces, states, ages, last writes and labels."""
         request = self._request
         selection = request.selection
-        # `by_key`: no flag tests the objects' values, such as their age, labels or state.
-        if replace(selection, disposable=False).by_key and not selection.name_prefix:
+        # `needs_only_keys`: no flag tests the objects' values, such as their age, labels or state.
+        if replace(selection, disposable=False).needs_only_keys and not selection.name_prefix:
             where = f"namespace {request.namespace}" if request.namespace else "the whole cluster"
             which = "all disposable" if selection.disposable else "all"
             yield f"No condition is given: this takes {which} {self._result.resource} in {where}."
@@ -168,7 +168,9 @@ class Preview:
     def _namespaces(self) -> Counter[str]:
         """Count the objects by namespace. That is empty for a resource without namespaces."""
         namespaces = Counter[str]()
-        for folder, number in (item for each in self._going for item in each.folders.items()):
+        for folder, number in (
+            item for each in self._going for item in each.count_by_key_folder.items()
+        ):
             at = self._request.scope.keyspace.locate(folder + b"/name")
             if at and at.namespace:
                 namespaces[at.namespace] += number
@@ -193,7 +195,7 @@ class Preview:
             )
 
     def _example_of(self, write: int) -> str:
-        """Return the name of the first object with this `last_write`."""
+        """Return the name of the first object with this `classify_last_write`."""
         rows = (row for each in self._going for row in each.rows)
         key = next(key for _, key, *_, described in rows if described and described[-2] == write)
         at = self._request.scope.keyspace.locate(key)
@@ -204,14 +206,14 @@ class Preview:
         """Yield the lines about finalizers, dependents and recreation, and about what was not checked."""
         request = self._request
         is_disposable = request.selection.disposable
-        known_kind = ROWS.get(request.resource)
-        owned, unreadable = self._count.relatives.of(self._locations(*self._going))
+        known_kind = RULE_BY_RESOURCE.get(request.resource)
+        owned, unreadable = self._count.relatives.count_dependents(self._locations(*self._going))
         if self._finalizers:
             risk = "" if is_disposable else " A finalizer can delete data outside the cluster."
             yield f"Finalizers that run: {_format_counts(self._finalizers, '{name} ({number})')}.{risk}"
         if owned:
             yield f"Deleted with them, since they own these: up to {_list_resources(owned)}."
-        if known_kind and known_kind.is_made_anew:
+        if known_kind and known_kind.is_recreated:
             yield "Created again: their writer makes new reports until it is stopped."
         elif self._creators and not is_disposable:
             yield f"May be created again: {_format_counts(self._creators, '{number} by {name}')}."
@@ -221,32 +223,40 @@ class Preview:
             yield f"Not looked at: whether they own any of {_list_resources(unreadable)} that cannot be read."
         if not is_disposable:
             yield "Not looked at: whether anything still uses them, or reacts to their deletion."
-        elif known_kind and known_kind.runs:
-            # `runs`: objects of this kind stand for work, as a Job does.
+        elif known_kind and known_kind.creation_starts_work:
+            # `creation_starts_work`: objects of this kind stand for work, as a Job does.
             yield "Not looked at: whether anyone still needs their logs or results."
 
     def _next_steps(self) -> Iterator[str]:
         """Yield advice on how to widen or narrow the selection, and how to delete it."""
         result = self._result
-        if result.kept and (commonest := result.not_disposable[0]).reason == Reason.OTHER_CREATOR:
+        if (
+            result.not_disposable_count
+            and (commonest := result.not_disposable[0]).reason == ObjectionReason.OTHER_CREATOR
+        ):
             yield (
                 f"If {commonest.about} would not create its objects again, "
                 f"select them with --creator={shlex.quote(commonest.about)}."
             )
-        elif any(each.reason == Reason.NONE_DEPLOYED for each in result.not_disposable):
+        elif any(each.reason == ObjectionReason.NONE_DEPLOYED for each in result.not_disposable):
             yield "Helm's superseded revisions become disposable when an upgrade or a rollback succeeds."
         # Without --disposable, a purge of Secrets would take Helm's deployed revisions too.
         elif self._request.resource == SECRETS:
-            if result.kept > result.to_delete and commonest.reason == Reason.NOT_SUPERSEDED:
+            if (
+                result.not_disposable_count > result.to_delete
+                and commonest.reason == ObjectionReason.NOT_SUPERSEDED
+            ):
                 yield (
                     "To see a Helm release's failed revisions, replace --disposable and any selector with "
                     "--selector=owner=helm,name=RELEASE,status=failed --dry-run."
                 )
-        elif result.kept:
-            owned, _ = self._count.relatives.of(self._locations(self._count.kept.objects))
+        elif result.not_disposable_count:
+            owned, _ = self._count.relatives.count_dependents(
+                self._locations(self._count.not_disposable.objects)
+            )
             with_them = f", and with them {_list_resources(owned)}" if owned else ""
             yield (
-                f"Without --disposable, up to {result.kept} more would go{with_them}. "
+                f"Without --disposable, up to {result.not_disposable_count} more would go{with_them}. "
                 "Look at those with --dry-run first."
             )
         if not (result.dry_run and result.to_delete):
@@ -293,7 +303,7 @@ def question(deleting: float, compacting: CompactionCount) -> str:
     """
     if deleting < 1 and not compacting.most:
         return "Delete them?"
-    return f"Delete them? It takes {compacting.in_words(deleting)}"
+    return f"Delete them? It takes {compacting.describe_duration(deleting)}"
 
 
 def _describe_namespaces(namespaces: Counter[str]) -> str:

@@ -2,7 +2,7 @@
 
 The command builds a `PurgeRequest`, and hands it to `by_api` or `in_etcd`. The *count* is a scan of etcd that
 finds the objects before anything is deleted. Their *dependents* are the objects that they own, which
-Kubernetes' garbage collector deletes with them. `Relatives` collects those.
+Kubernetes' garbage collector deletes with them. `OwnersAndDependents` collects those.
 
 A selected object can stay for two reasons:
 
@@ -26,14 +26,14 @@ from etcdmaint.compression.resources import Location, printable_text
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.objects.finished import can_finish
-from etcdmaint.purge.count import Count, ObjectsToDelete
+from etcdmaint.purge.count import ObjectsToDelete, SelectionCount
 from etcdmaint.purge.definitions import read_from_any
 from etcdmaint.purge.matcher import Matcher
 from etcdmaint.purge.outline import is_custom
 from etcdmaint.purge.result import Staying
 from etcdmaint.purge.safety.deletable import EVENTS
-from etcdmaint.purge.safety.relatives import Relatives
-from etcdmaint.purge.selection import CONDITIONS, Selection
+from etcdmaint.purge.safety.relatives import OwnersAndDependents
+from etcdmaint.purge.selection import CONDITION_FLAGS, Selection
 from etcdmaint.storage.scan import ScanProgress
 
 
@@ -89,7 +89,7 @@ class PurgeRequest:
 
     async def count(
         self, etcd: ClusterReading, selection: Selection, kind: str, *, values_are_read: bool = True
-    ) -> Count:
+    ) -> SelectionCount:
         """Scan etcd for the selected objects, record their numbers in `result`, and return the count.
 
         `selection` is `self.selection`, completed with the current time and with whether the resource has
@@ -111,7 +111,7 @@ class PurgeRequest:
                 "--dry-run shows which namespaces have them",
             )
         matcher = Matcher(etcd.cluster, etcd.timeout, scope.object_reader, selection)
-        relatives = Relatives(
+        relatives = OwnersAndDependents(
             kind,
             self.namespace,
             scope.object_reader,
@@ -124,7 +124,7 @@ class PurgeRequest:
             relatives_at = await self._read_others(etcd, relatives)
         if self._spares_owners:
             matcher.owners_of_unfinished = relatives.owners_of_unfinished()
-        count = Count(matcher, relatives, relatives_at, values_are_read, result.in_etcd)
+        count = SelectionCount(matcher, relatives, relatives_at, values_are_read, result.in_etcd)
         count.with_labels = result.dry_run and self.is_for_people
         async with watched(progress, "counting: "):
             # Python's garbage collector would slow the scan down.
@@ -136,45 +136,47 @@ class PurgeRequest:
             result.no_match = await self._why_none_matches(etcd, count)
         return count
 
-    async def _read_others(self, etcd: ClusterReading, relatives: Relatives) -> int:
+    async def _read_others(self, etcd: ClusterReading, relatives: OwnersAndDependents) -> int:
         """Scan the other keys for dependents. Return the revision up to which all of them are known."""
         read = read_from_any(etcd.cluster, etcd.timeout)
         revision = (await read(self.scope.keyspace.root)).header.revision
-        if spans := await relatives.others(*self.scope.spans):
+        if spans := await relatives.spans_of_possible_dependents(*self.scope.spans):
             progress = ScanProgress(spans)
             async with watched(progress, "looking for dependents: "):
-                await etcd.feed(progress, relatives.take)
+                await etcd.feed(progress, relatives.add_entries)
         # The scan may have met a dependent before its owner. Connect those now.
-        relatives.link_others()
+        relatives.link_indirect_dependents()
         return revision
 
-    def _record(self, count: Count) -> None:
+    def _record(self, count: SelectionCount) -> None:
         """Copy the count's numbers into `result`, and warn of selected objects that may still run."""
         result = self.result
-        kept = count.kept
+        kept = count.not_disposable
         # If it is not known how this kind finishes, a field selector is the user's definition of that.
-        if count.may_run and (can_finish(*self.resource) or not self.selection.fields):
-            warning = f"warning: {count.may_run} of these {count.found.number} may still run"
-            if count.may_run < count.found.number:
+        if count.possibly_running_count and (
+            can_finish(*self.resource) or not self.selection.fields
+        ):
+            warning = f"warning: {count.possibly_running_count} of these {count.to_delete.count} may still run"
+            if count.possibly_running_count < count.to_delete.count:
                 warning += ". --finished leaves them out"
             console.print_note(warning)
-        result.matched = count.found.number + count.with_finalizers + kept.objects.number
+        result.matched = count.to_delete.count + count.with_finalizers + kept.objects.count
         result.with_finalizers = count.with_finalizers
-        result.spared = count.matcher.spared
+        result.spared = count.matcher.still_needed_count
         result.written_since = count.matcher.filter.written_since
         result.encrypted = count.matcher.filter.encrypted
         result.damaged = count.matcher.filter.damaged
         result.not_disposable = [
             Staying(each.reason, each.about, str(each), number, name_of(kept.examples[each]))
-            for each, number in kept.numbers.most_common()
+            for each, number in kept.count_by_objection.most_common()
         ]
-        self.name_examples(count.found)
+        self.name_examples(count.to_delete)
 
-    async def _why_none_matches(self, etcd: ClusterReading, count: Count) -> str:
+    async def _why_none_matches(self, etcd: ClusterReading, count: SelectionCount) -> str:
         """Return a sentence that names the flag that has excluded the last objects."""
-        # `unmet` counts, by flag, the objects that it has excluded.
-        unmet = count.matcher.filter.unmet
-        flag = next((each for each in reversed(CONDITIONS) if unmet[each]), "")
+        # `count_by_unmet_flag` counts, by flag, the objects that it has excluded.
+        unmet = count.matcher.filter.count_by_unmet_flag
+        flag = next((each for each in reversed(CONDITION_FLAGS) if unmet[each]), "")
         if flag:
             return f"{flag} leaves none of {unmet[flag]}."
         read = read_from_any(etcd.cluster, etcd.timeout)

@@ -29,7 +29,7 @@ class Purged(PurgeCounts, console.CommandResult):
     def exit_code(self) -> ExitCode:
         """DONE only if every object was checked, no deletion has failed, and not all objects stay."""
         all_stay = self.in_etcd and self.matched and not (self.dry_run or self.deleted)
-        none_is_disposable = self.kept and not (self.dry_run or self.to_delete)
+        none_is_disposable = self.not_disposable_count and not (self.dry_run or self.to_delete)
         if self.failed or self.unconfirmed or all_stay or none_is_disposable:
             return ExitCode.FAILED
         if self.damaged:
@@ -63,8 +63,8 @@ class Purged(PurgeCounts, console.CommandResult):
     def tell(self, *, wide: bool) -> None:
         """Print how many objects were deleted, and why the others stay."""
         self.print_count()
-        if self.kept:
-            stay = format_count(self.kept, "stays: it is", "stay: they are")
+        if self.not_disposable_count:
+            stay = format_count(self.not_disposable_count, "stays: it is", "stay: they are")
             console.print_line(f"{stay} not known to be disposable.")
         self.print_other_outcomes()
 

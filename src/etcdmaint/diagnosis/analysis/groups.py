@@ -4,9 +4,9 @@ A *group* is an `Evidence`: objects of one resource. Its `kin` is the *subgroup*
 shares an owner, a finished phase or a name prefix. Objects are *disposable* if deleting them is known to set
 nothing off. The examinations use this file to judge the groups, and `remedies/` to advise their deletion.
 
-`facts.largest` are the largest groups. A `table_row` describes a kind that can be disposable: it `runs` if
-creating an object starts work, as with a Job, and its `parts` are the resources that are deleted with it. In a
-subgroup, `phases` are the words with which its objects have finished, and `owner_group` is the API group of
+`facts.largest` are the largest groups. A `table_row` describes a kind that can be disposable: it `creation_starts_work` if
+creating an object starts work, as with a Job, and its `disposable_dependents` are the resources that are deleted with it. In a
+subgroup, `finished_phases` are the words with which its objects have finished, and `owner_api_group` is the API group of
 their owners.
 """
 
@@ -18,10 +18,10 @@ from etcdmaint.compression.resources import BUILT_IN_RESOURCES
 from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
-from etcdmaint.purge.candidates.disposal import Disposal
+from etcdmaint.purge.candidates.disposal import DisposableShare
 from etcdmaint.purge.candidates.kin import SampledObject
 from etcdmaint.purge.candidates.picks import ValueSample
-from etcdmaint.purge.safety.disposable import ROWS, DisposableKinds, Resource
+from etcdmaint.purge.safety.disposable import RULE_BY_RESOURCE, DisposableKinds, Resource
 from etcdmaint.purge.selection import Selection
 
 
@@ -49,14 +49,14 @@ def table_row(group: Evidence) -> DisposableKinds | None:
     """
     if plural_of(group) == "secrets" and not group.is_of_helm:
         return None
-    return ROWS.get(resource_of(group))
+    return RULE_BY_RESOURCE.get(resource_of(group))
 
 
 def selection_of(group: Evidence) -> Selection:
     """Return the conditions of a purge that select the group, or its subgroup, within its namespace."""
     selection = group.kin.selection if group.kin else Selection(writer=group.writer)
     row = table_row(group)
-    if row and row.runs:
+    if row and row.creation_starts_work:
         # Their controller wrote all runs last, so the writer would not narrow the selection.
         return replace(
             selection, writer="", creator=group.disposal.creator if group.disposal else ""
@@ -70,7 +70,9 @@ def may_be_deleted(facts: Facts, most: Evidence) -> bool:
     That is so for the largest group, and for kinds that may be its Pods or its owners, such as Jobs.
     """
     row = table_row(most)
-    return most is facts.largest[0] or bool(row and (row.runs or row.parts))
+    return most is facts.largest[0] or bool(
+        row and (row.creation_starts_work or row.disposable_dependents)
+    )
 
 
 def sample_to_judge(most: Evidence, picks: ValueSample) -> list[SampledObject]:
@@ -82,15 +84,15 @@ def sample_to_judge(most: Evidence, picks: ValueSample) -> list[SampledObject]:
         return []
     sample = picks.selected(most.resource, namespace_of(most), selection_of(most))
     # Leave out Helm's Secrets that cannot be read: the advice for Helm asks for the encryption key.
-    return [each for each in sample if each.outline or not most.is_of_helm]
+    return [each for each in sample if each.deletion_metadata or not most.is_of_helm]
 
 
-def with_disposal(most: Evidence, disposal: Disposal) -> Evidence:
+def with_disposal(most: Evidence, disposal: DisposableShare) -> Evidence:
     """Return the group `most` with `disposal`, the estimate of how much of it is disposable."""
     row = table_row(most)
     # Unless this kind has harmless finalizers, a purge leaves every object that has a finalizer. So the
     # objects that it deletes have none.
-    if disposal.percent and row and not row.finalizers:
+    if disposal.percent and row and not row.harmless_finalizers:
         most = replace(most, may_have_finalizers=False)
     return replace(most, disposal=disposal)
 
@@ -104,14 +106,14 @@ def groups_of(facts: Facts, group: Evidence) -> tuple[Evidence, ...]:
     finished = {
         plural_of(each): each
         for each in _largest_of_same_cluster(facts, group)
-        if each.kin and each.kin.phases
+        if each.kin and each.kin.finished_phases
     }
     pods = finished.get("pods")
     owners = finished.get("jobs") if group == pods else group
     if not (pods and pods.kin and owners and plural_of(owners) in finished):
         return (group,)
     is_apart = len({namespace_of(pods), namespace_of(owners)} - {""}) > 1
-    are_theirs = pods.kin.owner_group == resource_of(owners)[0]
+    are_theirs = pods.kin.owner_api_group == resource_of(owners)[0]
     return (pods, owners) if are_theirs and not is_apart else (group,)
 
 
@@ -126,10 +128,12 @@ def _owners_instead_of_parts(facts: Facts, group: Evidence) -> Evidence:
 
     Parts, such as cert-manager's Orders, go with their owners if those are disposable.
     """
-    owner_group = group.kin.owner_group if group.kin else ""
+    owner_group = group.kin.owner_api_group if group.kin else ""
     for owners in _largest_of_same_cluster(facts, group) if owner_group else ():
         row = table_row(owners)
-        has_them = row and row.group == owner_group and resource_of(group) in row.parts
+        has_them = (
+            row and row.group == owner_group and resource_of(group) in row.disposable_dependents
+        )
         is_together = namespace_of(owners) in ("", namespace_of(group))
         if (
             has_them

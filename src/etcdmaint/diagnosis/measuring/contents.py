@@ -37,7 +37,7 @@ from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
-from etcdmaint.purge.candidates.disposal import disposal_in
+from etcdmaint.purge.candidates.disposal import disposable_share_by_lookups
 from etcdmaint.purge.candidates.picks import ValueSample
 from etcdmaint.purge.candidates.submitters import MAX_OWNER_DEPTH
 from etcdmaint.purge.candidates.undeletable import orphaned_keys, waiting_for_finalizers
@@ -246,13 +246,15 @@ class ContentsReader:
         # This kind is never known to be disposable. So look up the picks' controllers: a purge of finished
         # objects leaves those whose custom controller has not finished.
         if table_row(group) is None:
-            await picks.with_controllers(self.client, group.resource)
-        kin = picks.kin(group.resource, group.namespace, group.writer)
+            await picks.look_up_controllers(self.client, group.resource)
+        kin = picks.largest_subgroup(group.resource, group.namespace, group.writer)
         # The picks lie next to each other and are no random sample, so have etcd count the subgroup.
-        if kin and picks.are_neighbors:
-            kin = await picks.counted(inventory.count_keys, kin, group.resource, group.namespace)
+        if kin and picks.is_from_few_key_ranges:
+            kin = await picks.correct_by_key_count(
+                inventory.count_keys, kin, group.resource, group.namespace
+            )
         may_have_finalizers = picks.may_have_finalizers(group.resource, kin)
-        runs = picks.runs(group.resource, group.namespace)
+        runs = picks.workflow_runs(group.resource, group.namespace)
         return replace(group, kin=kin, may_have_finalizers=may_have_finalizers, runs=runs)
 
     async def _with_disposal(self, facts: Facts, group: Evidence, picks: ValueSample) -> Evidence:
@@ -263,7 +265,9 @@ class ContentsReader:
         if not sample:
             return group
         object_reader = picks.object_reader_for(group.resource)
-        disposal = await disposal_in(self.client, object_reader, sample, self.seconds / 5)
+        disposal = await disposable_share_by_lookups(
+            self.client, object_reader, sample, self.seconds / 5
+        )
         return with_disposal(group, disposal)
 
     def _with_old(self, facts: Facts, inventory: Inventory, uncompacted_bytes: int | None) -> Facts:

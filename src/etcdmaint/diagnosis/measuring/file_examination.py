@@ -34,7 +34,7 @@ from etcdmaint.etcd.snapshot.data_directory import MemberFiles, read_member_file
 from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, DatabaseFile
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import is_full
-from etcdmaint.purge.candidates.disposal import certificates_of, disposal_by_references
+from etcdmaint.purge.candidates.disposal import certificates_of, disposable_share_by_references
 from etcdmaint.purge.candidates.picks import ValueSample
 from etcdmaint.purge.candidates.submitters import MAX_OWNER_DEPTH
 from etcdmaint.purge.candidates.undeletable import waiting_for_finalizers
@@ -163,9 +163,9 @@ def facts_of_member(
 
 def _with_kin(group: Evidence, picks: ValueSample, file: DatabaseFile) -> Evidence:
     """Return the group with what its sampled objects have in common, and how much of it is disposable."""
-    kin = picks.kin(group.resource, group.namespace, group.writer)
+    kin = picks.largest_subgroup(group.resource, group.namespace, group.writer)
     may_have_finalizers = picks.may_have_finalizers(group.resource, kin)
-    runs = picks.runs(group.resource, group.namespace)
+    runs = picks.workflow_runs(group.resource, group.namespace)
     group = replace(group, kin=kin, may_have_finalizers=may_have_finalizers, runs=runs)
     sample = sample_to_judge(group, picks)
     if not sample:
@@ -173,9 +173,9 @@ def _with_kin(group: Evidence, picks: ValueSample, file: DatabaseFile) -> Eviden
     object_reader = picks.object_reader_for(group.resource)
     wanted = certificates_of(sample)
     certificates = owners.read_from_file(file, object_reader, wanted)
-    wanted_releases = releases_of(each.at for each in sample)
+    wanted_releases = releases_of(each.location for each in sample)
     releases = owners.read_releases_from_file(file, object_reader, wanted_releases)
-    return with_disposal(group, disposal_by_references(sample, certificates, releases))
+    return with_disposal(group, disposable_share_by_references(sample, certificates, releases))
 
 
 def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> Iterator[str]:

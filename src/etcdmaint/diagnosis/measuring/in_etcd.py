@@ -114,4 +114,4 @@ class _Cluster:
         hooks = await deletion_hooks(
             read, self.object_reader, group, plural, namespace_of(evidence)
         )
-        return not (hooks.specific or hooks.unread)
+        return not (hooks.specific or hooks.unreadable_count)

@@ -149,8 +149,8 @@ class Inventory:
                 resources = self._sampling.resources.values()
                 least = min(self.live_size.least, sum(map(_min_bytes, resources)))
             self.live_size = ByteRange(least, likely, max(likely, self._in_use))
-            # `are_neighbors`: the picked values lie next to each other, so they are no random sample.
-            self.estimated = self.cut_short = self.picks.are_neighbors = True
+            # `is_from_few_key_ranges`: the picked values lie next to each other, so they are no random sample.
+            self.estimated = self.cut_short = self.picks.is_from_few_key_ranges = True
         # The first keys of a resource are all in one namespace. So name a namespace only if it was counted.
         self.samples = [
             each
@@ -174,7 +174,7 @@ class Inventory:
         for each in self.samples:
             self._add(_add_to_footprint(each, footprint), _unread_span(each))
         self._set_live_size(footprint, self.samples)
-        self.estimated = self.picks.are_neighbors = True
+        self.estimated = self.picks.is_from_few_key_ranges = True
 
     def _set_live_size(self, footprint: Footprint, sampled: Iterable[ResourceSample]) -> None:
         """Set `live_size` and `mixed`. The values of folders that the sample has missed may be of any size."""

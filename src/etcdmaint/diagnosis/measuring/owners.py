@@ -4,7 +4,7 @@ The runs are those of Argo or Tekton, and can be owned by further runs. So `cont
 `file_examination.py` (for a file) repeat three steps: `unread_runs`, read those, and `with_runs`. An *outline*
 is the few fields of an object that a diagnosis needs.
 
-A group's `runs.unread` are the owners that still have to be read. A resource with a "/" has the prefix of
+A group's `runs.unread_runs` are the owners that still have to be read. A resource with a "/" has the prefix of
 another cluster in this etcd. `facts.largest`, `growing` and `rewritten` are the groups with the most live data,
 present writes and old revisions.
 """
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from etcdmaint.compression.resources import Location
 from etcdmaint.diagnosis.facts import Evidence, Facts
-from etcdmaint.purge.outline import Outline, outline_of
+from etcdmaint.purge.outline import DeletionMetadata, deletion_metadata_of
 from etcdmaint.purge.safety.helm_releases import HelmReleases
 from etcdmaint.storage.object_reader import ObjectReader
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from etcdmaint.etcd.link import RequestPipeline
     from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 
-Outlines = Mapping[Location, Outline | None]
+Outlines = Mapping[Location, DeletionMetadata | None]
 """The objects that exist. One that cannot be read has None."""
 
 
@@ -34,7 +34,7 @@ def unread_runs(facts: Facts) -> set[Location]:
     """Return the runs whose submitter a plan may name. Those of another cluster in this etcd are left out."""
     groups = (*facts.largest, *facts.growing[:1], *facts.rewritten[:1])
     ours = (each.runs for each in groups if each.runs and "/" not in each.resource)
-    return {location for runs in ours for location in runs.unread}
+    return {location for runs in ours for location in runs.unread_runs}
 
 
 def with_runs(facts: Facts, owners: Outlines) -> Facts:
@@ -68,7 +68,7 @@ async def read_from_member(
     async def read(location: Location) -> None:
         key = object_reader.keyspace.key(location)
         for entry in (await client.range(key, serializable=True)).kvs:
-            outlines[location] = outline_of(location, object_reader.plaintext(entry))
+            outlines[location] = deletion_metadata_of(location, object_reader.plaintext(entry))
 
     await link.map_concurrently(read, sorted(wanted))
     return outlines
@@ -85,7 +85,7 @@ def read_from_file(
     if not keys or (file.may_change and file.has_changed()):
         return dict.fromkeys(wanted)
     outlines = {
-        location: outline_of(location, object_reader.plaintext(entry))
+        location: deletion_metadata_of(location, object_reader.plaintext(entry))
         for revisions in file.revisions(folders)
         for entry in revisions.current
         if (location := keys.get(entry.key))
@@ -108,5 +108,7 @@ def read_releases_from_file(
     for revisions in file.revisions(tuple(map(keyspace.key, wanted))):
         for entry in revisions.current:
             if location := keyspace.locate(entry.key):
-                releases.add(location, outline_of(location, object_reader.plaintext(entry)))
+                releases.add(
+                    location, deletion_metadata_of(location, object_reader.plaintext(entry))
+                )
     return None if file.fault() else releases

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.purge.outline import outline_of
+from etcdmaint.purge.outline import deletion_metadata_of
 from etcdmaint.storage.object_reader import ObjectReader
 
 Folder = tuple[bytes, ...]
@@ -105,5 +105,5 @@ class DeletionHistory:
         """Return whether the object is marked as being deleted, by a deletionTimestamp."""
         if (location := self._keyspace.locate(entry.key)) is None:
             return False
-        outline = outline_of(location, self._object_reader.plaintext(entry))
-        return bool(outline and outline.is_deleted)
+        outline = deletion_metadata_of(location, self._object_reader.plaintext(entry))
+        return bool(outline and outline.has_deletion_timestamp)

@@ -4,7 +4,7 @@ The writer of an object is the field manager with the latest time, but that time
 Managers that wrote in the same second are *tied*: the write may be of either. A *group* is one writer's writes
 to one resource in one namespace. `analysis/top_writers.py` adds the results to each group that it reports.
 
-`kin` is a subgroup of objects that share something, and an `outline` the few fields of an object that a
+`kin` is a subgroup of objects that share something, and an `deletion_metadata` the few fields of an object that a
 diagnosis needs.
 """
 
@@ -15,9 +15,9 @@ from collections.abc import Iterable
 
 from etcdmaint.clock import Clock
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.purge.candidates.kin import Kin, SampledObject, kin_of
+from etcdmaint.purge.candidates.kin import SampledObject, Subgroup, largest_subgroup
 from etcdmaint.purge.candidates.submitters import WorkflowRuns, runs_written_by
-from etcdmaint.purge.outline import outline_of
+from etcdmaint.purge.outline import deletion_metadata_of
 from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.groups import Group, metadata_of
 from etcdmaint.storage.object_reader import ObjectReader
@@ -61,14 +61,14 @@ class ActivityWithTies(WriteActivity):
             counts.update(dict.fromkeys(names, max(round(number), 1)))
             if entry.value:
                 sampled = SampledObject(
-                    location, number * len(entry.value), outline_of(location, plaintext)
+                    location, number * len(entry.value), deletion_metadata_of(location, plaintext)
                 )
                 self._sampled_objects.setdefault(group.resource, []).append(sampled)
         return group
 
-    def kin_in(self, group: Group) -> Kin | None:
+    def kin_in(self, group: Group) -> Subgroup | None:
         """Return the subgroup of one owner's objects, if most of the group's bytes were written to those."""
-        kin = kin_of(self._sampled(group), min_objects=2)
+        kin = largest_subgroup(self._sampled(group), min_objects=2)
         return kin if kin and kin.owner else None
 
     def runs_in(self, group: Group) -> WorkflowRuns | None:
@@ -76,13 +76,13 @@ class ActivityWithTies(WriteActivity):
         written = [
             each
             for each in self._sampled(group)
-            if each.outline and each.outline.writer == group.by
+            if each.deletion_metadata and each.deletion_metadata.writer == group.by
         ]
         return runs_written_by(written, group.by)
 
     def _sampled(self, group: Group) -> list[SampledObject]:
         of_resource = self._sampled_objects.get(group.resource, ())
-        return [each for each in of_resource if group.namespace in ("", each.at.namespace)]
+        return [each for each in of_resource if group.namespace in ("", each.location.namespace)]
 
     def tied_with(self, group: Group) -> tuple[str, ...]:
         """Return the other managers that were tied with the group's writer in over a quarter of its writes."""

@@ -383,7 +383,9 @@ def _finished_runs(space: SpaceAnalysis) -> Evidence | None:
     gain = sum(disposable_bytes(each) or 0 for each in groups_of(facts, largest))
     return (
         largest
-        if disposable_kind and disposable_kind.runs and gain >= _bytes_above_target(space)
+        if disposable_kind
+        and disposable_kind.creation_starts_work
+        and gain >= _bytes_above_target(space)
         else None
     )
 

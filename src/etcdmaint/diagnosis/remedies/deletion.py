@@ -6,7 +6,7 @@ first, and what a full etcd refuses. `purge_steps.py` words the deletion itself.
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
 
-A group's `kin` is the subgroup with most of its bytes. Its objects may share an `owner`, or the `phases` in
+A group's `kin` is the subgroup with most of its bytes. Its objects may share an `owner`, or the `finished_phases` in
 which they have finished. `facts.undeletable` is set if the largest group waits for a finalizer, or has lost its
 CustomResourceDefinition. `facts.is_stopped` means that a stopped member's file was read.
 """
@@ -174,7 +174,9 @@ def _release(facts: Facts, group: Evidence, undeletable: Undeletable, role: Role
 
 def certificate_request_limit_steps(facts: Facts, group: Evidence) -> list[Step]:
     """Return the step that limits cert-manager's finished requests, if the group is such, or their Orders."""
-    if plural_of(group) not in (_REQUESTS, _ORDERS) or not (group.kin and group.kin.phases):
+    if plural_of(group) not in (_REQUESTS, _ORDERS) or not (
+        group.kin and group.kin.finished_phases
+    ):
         return []
     text = "Give each Certificate a spec.revisionHistoryLimit."
     # A group's `disposal` is what a sample has shown of its disposable objects, such as their Certificates.
@@ -192,17 +194,17 @@ def _lasting(group: Evidence) -> list[Step]:
     # These Pods belong to Jobs, and not to one single Job. So the setting for Jobs is the one that helps.
     if (
         kin
-        and kin.owner_group == "batch"
+        and kin.owner_api_group == "batch"
         and resource == "pods"
         and not kin.owner.startswith("Job/")
     ):
         resource = "jobs"
     # Objects of one owner have failed, so that owner may be why they pile up.
-    fails = kin and kin.owner and "Failed" in kin.phases
+    fails = kin and kin.owner and "Failed" in kin.finished_phases
     mend = f"Mend {kin.owner} if its {resource} still fail." if kin and fails else ""
     if setting := pruning_advice(group):
         return [Step(text, role=Role.PREVENTION) for text in (mend, setting) if text]
-    if kin and kin.phases and (text := _FINISHED_GO.get(resource)):
+    if kin and kin.finished_phases and (text := _FINISHED_GO.get(resource)):
         return [Step(f"{mend} {text}".lstrip(), role=Role.PREVENTION)]
     return [_HISTORY_MAX] if group.is_of_helm else [_EVENT_TTL] if resource == "events" else []
 

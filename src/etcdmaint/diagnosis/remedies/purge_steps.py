@@ -34,7 +34,7 @@ from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
 from etcdmaint.diagnosis.model.effects import Effect
 from etcdmaint.diagnosis.remedies.purge_time import describe_slow_purge
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.purge.safety.disposable import Reason
+from etcdmaint.purge.safety.disposable import ObjectionReason
 from etcdmaint.purge.selection import Selection
 
 # With them go the objects and APIs that they hold or define.
@@ -91,7 +91,9 @@ def _deletion(facts: Facts, group: Evidence, role: Role, *, is_enough: bool) -> 
         text = f"Have the application that owns {group.resource} remove what it no longer needs."
         return Step(text, role=role, effect=Effect.DELETES, gain=group.bytes)
     if not _can_be_purged(facts, group):
-        objects = f"{group.kin.of(group.resource)} {_where(group)}" if group.kin else group.resource
+        objects = (
+            f"{group.kin.describe(group.resource)} {_where(group)}" if group.kin else group.resource
+        )
         text = f"Delete the {objects} that are not needed.{_hint_on_helm(facts, group)}"
         return Step(text, role=role, effect=Effect.DELETES, gain=group_bytes(group))
     deletes = is_enough and disposable_percent(group) > 0
@@ -155,16 +157,16 @@ def _deletion_text(facts: Facts, group: Evidence, objects: str, role: Role) -> s
     if plural_of(group) == "events":
         return f"{text} To keep the latest, add --older-than=DURATION."
     # These are reports, which their controller writes again after a deletion.
-    if kind and kind.is_made_anew:
+    if kind and kind.is_recreated:
         return (
             f"{text} Their findings go too. Stop their writer, or it makes them anew. If it also serves a "
             "webhook, as Kyverno does, only turn off its reports."
         )
-    # `runs`: creating such an object starts work, as with Pods and Jobs.
-    if not (kind and kind.runs):
+    # `creation_starts_work`: creating such an object starts work, as with Pods and Jobs.
+    if not (kind and kind.creation_starts_work):
         return f"{text} Only those go that are superseded, or whose Certificate is gone."
     text += " Their logs go too. Those that may run again or own other data stay."
-    if AlarmKind.NOSPACE in facts.alarms and group.kin and "Failed" in group.kin.phases:
+    if AlarmKind.NOSPACE in facts.alarms and group.kin and "Failed" in group.kin.finished_phases:
         text += " First see why they fail, with `kubectl describe` on one of them."
     return text
 
@@ -178,13 +180,13 @@ def _dry_run_text(facts: Facts, group: Evidence, objects: str, role: Role) -> st
     objection = group.disposal.objection if group.disposal else None
     if objection is None:
         return f"{text} It is not known whether enough of them are disposable."
-    if objection.reason is Reason.UNREADABLE:
+    if objection.reason is ObjectionReason.UNREADABLE:
         return (
             f"{text} They cannot be read. If they are encrypted, add --encryption-config, or leave out "
             "--disposable to select them unread."
         )
     text += " By a sample, too few are known to be disposable."
-    if objection.reason is Reason.NONE_DEPLOYED:
+    if objection.reason is ObjectionReason.NONE_DEPLOYED:
         return (
             f"{text} Their release has no later revision deployed, so Helm may need them. They become "
             "disposable when an upgrade or a rollback succeeds."
@@ -192,7 +194,7 @@ def _dry_run_text(facts: Facts, group: Evidence, objects: str, role: Role) -> st
     # Without --disposable, the deployed revision would go too.
     if group.is_of_helm:
         return f"{text} The purge keeps those that are {objection}."
-    if objection.reason is Reason.OTHER_CREATOR and not selection_of(group).creator:
+    if objection.reason is ObjectionReason.OTHER_CREATOR and not selection_of(group).creator:
         return f"{text} No client has created most of them, so choose one with --creator."
     return f"{text} More can go without --disposable, which keeps those that are {objection}."
 

@@ -34,7 +34,7 @@ def describe_slow_purge(facts: Facts, group: Evidence) -> str:
     compacting_seconds = compacting.most * _COMPACTION_SECONDS
     if deleting + compacting_seconds <= _SLOW_SECONDS:
         return ""
-    text = f" Deleting them takes {compacting.in_words(deleting)}."
+    text = f" Deleting them takes {compacting.describe_duration(deleting)}."
     finished = selection_of(group).finished
     skipped = skipped_in_etcd(*resource_of(group), finished=finished, is_defined=True)
     # In these two states, the step would have --in-etcd if nothing spoke against it.
@@ -74,4 +74,4 @@ def _compacting(facts: Facts, group: Evidence, number: int) -> CompactionCount:
         return count
     present = replace(shrunk, bytes_below_quota=member.quota - file)
     most = count_compactions(present, deletions, MIN_CRITICAL_HISTORY_SECONDS).most
-    return replace(count, most=max(count.most, most), history=MIN_CRITICAL_HISTORY_SECONDS)
+    return replace(count, most=max(count.most, most), history_seconds=MIN_CRITICAL_HISTORY_SECONDS)

@@ -36,14 +36,14 @@ def runs_of(group: Evidence) -> WorkflowRuns | None:
 
 def runaways_of(group: Evidence) -> list[str]:
     """Return the few runs that are themselves the cause, as KIND/NAME."""
-    return group.runs.runaways if group.runs else []
+    return group.runs.runaway_runs if group.runs else []
 
 
 def many_runs_of(group: Evidence) -> WorkflowRuns | None:
     """Return `runs_of`, or None if a few runs are the cause. To stop their submitter would not end that."""
     kin = group.kin
     # `kin` is the subgroup with most of the bytes. If one run owns that, this run is the cause.
-    has_one_owner = kin and is_workflow_run(kin.owner_group, kin.owner.partition("/")[0])
+    has_one_owner = kin and is_workflow_run(kin.owner_api_group, kin.owner.partition("/")[0])
     return None if has_one_owner or group.objects == 1 or runaways_of(group) else runs_of(group)
 
 
@@ -77,7 +77,7 @@ def pruning_advice(group: Evidence) -> str:
 def client_of(group: Evidence) -> str:
     """Describe the client that submits the runs; "" if an object does, or if that is not known."""
     runs = many_runs_of(group)
-    if runs is None or (submitter := runs.submitter).kind or submitter.is_behind_server:
+    if runs is None or (submitter := runs.submitter).kind or submitter.is_via_argo_server:
         return ""
     client = f"the client that creates {describe_runs(group, runs)}"
     if submitter.user:
@@ -109,7 +109,7 @@ def is_submitter_unknown(group: Evidence) -> bool:
 def is_behind_server(group: Evidence) -> bool:
     """Whether these are runs for which Argo's server has recorded only itself."""
     runs = many_runs_of(group)
-    return bool(runs and runs.submitter.is_behind_server)
+    return bool(runs and runs.submitter.is_via_argo_server)
 
 
 def describe_runs(group: Evidence, runs: WorkflowRuns) -> str:
@@ -137,7 +137,7 @@ def describe_whom_to_stop(
         text = f"Find out {which}, and {verb.lower()} those, {otherwise}"
     elif client := client_of(group):
         text = f"{verb} {client}, {otherwise}"
-    elif submitter.is_behind_server:
+    elif submitter.is_via_argo_server:
         who = f"who submits {objects} through Argo's server"
         text = f"Find out {who}, and {verb.lower()} that client, {otherwise}"
     else:
@@ -152,7 +152,7 @@ def describe_runaways_to_stop(
     group: Evidence, runs: WorkflowRuns, otherwise: str, *, is_history: bool
 ) -> str:
     """Name the few runs that are the cause."""
-    names = format_list(runs.runaways)
+    names = format_list(runs.runaway_runs)
     if namespace := namespace_of(group):
         names += f" in namespace {namespace}"
     plural = plural_of(group).partition(".")[0]
@@ -167,6 +167,6 @@ def describe_runaways_to_stop(
 
 
 def _leave_controller_running(runs: WorkflowRuns) -> str:
-    if runs.submitter.is_behind_server:
+    if runs.submitter.is_via_argo_server:
         return "Leave Argo's controller and server running: they only run what others submit."
     return f"Leave {runs.engine.name}'s controller running: it only runs what others submit."

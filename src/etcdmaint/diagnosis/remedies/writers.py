@@ -11,8 +11,8 @@ A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE, 
 
 A sample of its objects can add these to a group:
 
-- `kin`: the *subgroup* with most of its bytes. Its objects share an `owner`, a name `prefix`, or the `phases`
-  in which they have finished, such as Failed. `kin.of("pods")` describes them in words.
+- `kin`: the *subgroup* with most of its bytes. Its objects share an `owner`, a name `name_prefix`, or the `finished_phases`
+  in which they have finished, such as Failed. `kin.describe("pods")` describes them in words.
 - `runs`: the workflow runs of Argo or Tekton that the objects are or belong to. If a few single runs cause the
   writes, they are *runaways*. Otherwise (`many_runs_of`) the cause is their *submitter*, which creates them.
 - `other_writers`: those that often wrote in the same second, so that the writes may be theirs.
@@ -42,7 +42,7 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.next_fill import overload_to_warn_of, smallest_quota
 from etcdmaint.health.survey import Survey
-from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.quantities import format_list, format_size, rough_duration
 from etcdmaint.storage.writes.activity import DELETED
 
@@ -96,7 +96,7 @@ def describe_main_source(
     text = f" {preposition} {group.place}" + (f"{by} {group.who}" if group.writer else "")
     if kin := group.kin:
         share = "nearly all" if kin.percent > 95 else f"{kin.percent}%"
-        text += f". By a sample, {share} of that is in {kin.of(_plural(group))}"
+        text += f". By a sample, {share} of that is in {kin.describe(_plural(group))}"
     return text
 
 
@@ -123,7 +123,7 @@ def _has_to_run(evidence: Evidence) -> bool:
 
 def _issues_certificates(evidence: Evidence) -> bool:
     """Whether cert-manager writes these objects for those who ask for certificates."""
-    is_owned = evidence.kin is not None and evidence.kin.owner_group == "cert-manager.io"
+    is_owned = evidence.kin is not None and evidence.kin.owner_api_group == "cert-manager.io"
     return (is_owned or resource_of(evidence) in _ISSUANCE) and evidence.writer.startswith(
         "cert-manager"
     )
@@ -181,7 +181,7 @@ def _stop_workload(facts: Facts, group: Evidence, otherwise: str) -> str:
     kin = group.kin or _stored_kin(facts, group)
     plural = _plural(group)
     rewrites = group in facts.rewritten or (facts.rewriting and group in facts.growing)
-    if group.runs and group.runs.runaways:
+    if group.runs and group.runs.runaway_runs:
         return submitters.describe_runaways_to_stop(
             group, group.runs, otherwise, is_history=rewrites
         )
@@ -195,16 +195,16 @@ def _stop_workload(facts: Facts, group: Evidence, otherwise: str) -> str:
     if creator and not _KUBERNETES_AGENTS.fullmatch(creator):
         return f"Stop the client that creates {group.place} as {creator}, {otherwise}"
     if not (kin and kin.owner):
-        objects = f"the {kin.of(plural)}" if kin else group.place
+        objects = f"the {kin.describe(plural)}" if kin else group.place
         if plural not in ("pods", "events"):
             return f"End what makes {group.who} write {objects}, {otherwise} Leave {group.who} running."
         return f"Mend or slow down the workload behind {objects}, {otherwise} {leave}"
     owner = kin.owner + (f" in namespace {kin.namespace}" if kin.namespace else "")
-    if rewrites and not kin.phases:
+    if rewrites and not kin.finished_phases:
         return f"Mend {owner}, whose {plural} keep changing, {otherwise} {leave}"
     text = f"Stop {owner} from creating more {plural}, {otherwise}"
     # Under NOSPACE, the step that purges the failed objects comes first, and gives this hint itself.
-    if "Failed" in kin.phases and AlarmKind.NOSPACE not in facts.alarms:
+    if "Failed" in kin.finished_phases and AlarmKind.NOSPACE not in facts.alarms:
         text += " `kubectl describe` on one of them shows why they fail."
     if plural == "pods" and kin.owner.startswith(_SCALED):
         text += " Scaling it to 0 also ends its running Pods."
@@ -217,7 +217,7 @@ def _mend_certificates(group: Evidence, otherwise: str) -> str:
     """Say which certificates to keep from being issued again and again."""
     owner = group.kin.owner if group.kin else ""
     which = owner if owner.startswith("Certificate/") else "Certificates"
-    if not (group.kin and group.kin.owner_group):
+    if not (group.kin and group.kin.owner_api_group):
         which = "certificates"  # Other clients can ask for them too.
     where = f" in namespace {name}" if (name := namespace_of(group)) else ""
     return (
@@ -226,18 +226,22 @@ def _mend_certificates(group: Evidence, otherwise: str) -> str:
     )
 
 
-def _stored_kin(facts: Facts, written: Evidence) -> Kin | None:
+def _stored_kin(facts: Facts, written: Evidence) -> Subgroup | None:
     """Return the name prefix of the largest stored objects as a subgroup, if the `written` ones have it too.
 
     A stored subgroup with an owner gives None: only a sample of the written objects may blame an owner.
     """
     for each in facts.largest[:1]:
-        if (kin := each.kin) and kin.prefix and each.resource == written.resource:
-            is_alike = written.name.startswith(kin.prefix) and kin.namespace in (
+        if (kin := each.kin) and kin.name_prefix and each.resource == written.resource:
+            is_alike = written.name.startswith(kin.name_prefix) and kin.namespace in (
                 "",
                 written.namespace,
             )
-            return Kin(kin.percent, prefix=kin.prefix) if is_alike and not kin.owner else None
+            return (
+                Subgroup(kin.percent, name_prefix=kin.name_prefix)
+                if is_alike and not kin.owner
+                else None
+            )
     return None
 
 
@@ -348,7 +352,9 @@ def stoppable(evidence: tuple[Evidence, ...]) -> str:
 def can_be_stopped(evidence: tuple[Evidence, ...]) -> bool:
     """Whether a step can name what to stop: a client, a few runs, or the object that submits runs."""
     runs = (each.runs for each in evidence if each.runs and each.percent >= _LEAST_PERCENT)
-    return bool(stoppable(evidence)) or any(each.runaways or each.submitter.name for each in runs)
+    return bool(stoppable(evidence)) or any(
+        each.runaway_runs or each.submitter.name for each in runs
+    )
 
 
 def are_deletions(evidence: tuple[Evidence, ...]) -> bool:

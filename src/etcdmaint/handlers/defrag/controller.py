@@ -60,7 +60,7 @@ from etcdmaint.kube.client import Json, NotFound, Unavailable
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability.reclaimed import count_reclaimed
-from etcdmaint.protection.recent_writes import read_entry
+from etcdmaint.protection.recent_writes import read_bytes_per_revision
 from etcdmaint.storage.room.copy_size import sample_copy
 
 log = logging.getLogger(__name__)
@@ -302,7 +302,7 @@ class DefragController(Controller[SharedObject]):
                 tracked.obj["metadata"].get("annotations")
             ),
             sample_copy=sample_copy,
-            read_raft_entry_bytes=read_entry,
+            read_raft_entry_bytes=read_bytes_per_revision,
             report_probes_unknown=partial(self.tell_connection, key) if has_connection else None,
         )
         return Runner(deps, queue=operator.queue, observer=operator.observer)

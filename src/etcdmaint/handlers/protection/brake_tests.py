@@ -54,7 +54,7 @@ class BrakeTests:
 
     def begin(self, scope: BrakeScope, flood: Flood, now: float, gained: float) -> None:
         """Begin to test a user's first brake. `gained` is the scope's baseline, in bytes."""
-        self._by_scope[scope] = BrakeTest(flood, now, gained, is_first=True)
+        self._by_scope[scope] = BrakeTest(flood, now, gained, is_user_unproven=True)
 
     def end(self, scope: BrakeScope) -> BrakeTest | None:
         """Remove the test of a scope, and return it if there was one."""
@@ -75,10 +75,10 @@ class BrakeTests:
         user_brakes = {b.scope: b for b in brakes.in_force if b.automatic and b.scope.user}
         for scope in dict.fromkeys([*self._by_scope, *user_brakes]):
             test = self.end(scope) or _new_test(scope, watch, braked_rates.get(scope, 0), now)
-            if test is None or now > test.at + _EXPIRY_SECONDS:
+            if test is None or now > test.window_began_at + _EXPIRY_SECONDS:
                 continue
             brake = user_brakes.get(scope)
-            gained = watch.gained(scope)
+            gained = watch.bytes_gained_in(scope)
             # Growth counts against a brake only if every API server enforces the brake.
             enforced = brake and test.has_grown(now, gained) and await brakes.is_enforced(brake)
             test.update(now, gained, braked=bool(brake), enforced=bool(enforced))
@@ -98,7 +98,11 @@ def _new_test(
     if not flood or scope.namespace not in ("", flood.source.namespace):
         return None
     # Judge by the braked flood's rate: a smaller flood at the same time does not show a wrong guess.
-    return BrakeTest(replace(flood, rate=max(flood.rate, braked_rate)), now, watch.gained(scope))
+    return BrakeTest(
+        replace(flood, bytes_per_second=max(flood.bytes_per_second, braked_rate)),
+        now,
+        watch.bytes_gained_in(scope),
+    )
 
 
 def _has_passed_at_full_length(test: BrakeTest, brake: Brake | None) -> bool:
@@ -107,4 +111,4 @@ def _has_passed_at_full_length(test: BrakeTest, brake: Brake | None) -> bool:
     The short test brake is skipped if etcd is too full to let the flood come back.
     """
     is_full_length = brake is not None and not is_test_brake(brake)
-    return is_full_length and test.is_first and test.result is BrakeTestResult.STOPPED
+    return is_full_length and test.is_user_unproven and test.result is BrakeTestResult.STOPPED

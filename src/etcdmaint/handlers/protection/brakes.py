@@ -41,8 +41,8 @@ from etcdmaint.protection.brakes.brake_testing import (
     TEST_BRAKE_SECONDS,
     is_test_brake,
 )
-from etcdmaint.protection.brakes.creators import Creators, _api_servers
-from etcdmaint.protection.brakes.flood import Source
+from etcdmaint.protection.brakes.creators import CreatorSampler, _api_servers
+from etcdmaint.protection.brakes.flood import FloodOrigin
 from etcdmaint.protection.brakes.objects import (
     BrakePolicy,
     is_in_force,
@@ -77,7 +77,7 @@ class AutomaticBrakes:
         self._deps = deps
         self._ref = ref
         self._obj: Json = {}
-        self._creators: dict[BrakeScope, Creators] = {}
+        self._creators: dict[BrakeScope, CreatorSampler] = {}
         self.ruled_out: list[BrakeScope] = []
         """The scopes whose user is not guessed again: the flood went on under that user's first brake."""
 
@@ -139,7 +139,7 @@ class AutomaticBrakes:
                 return bool(stored)
         return False
 
-    def obstacle(self, source: Source) -> str:
+    def obstacle(self, source: FloodOrigin) -> str:
         """Return a sentence on why this flood cannot be braked automatically, or "" if it can.
 
         "That command" is the `etcdmaint brake` command that the flood's message gives before this sentence.
@@ -152,15 +152,15 @@ class AutomaticBrakes:
             return "That command needs them in the chart value brake.policyResources."
         if self.policy.exempts(source.scope):
             return f"No brake applies in namespace {source.namespace}."
-        if source.resource not in self.policy.automatic:
+        if source.resource not in self.policy.automatic_resources:
             return "The operator sets no brake, because the chart value brake.resources does not list them."
         for scope in (s for s in self.scopes(BrakeState.LIFTED) if s.resource == source.resource):
             return f"A person has lifted the brake on {scope}, so no other is set in this flood episode."
         return ""
 
-    async def _observed(self, scope: BrakeScope, seconds: float) -> Creators:
+    async def _observed(self, scope: BrakeScope, seconds: float) -> CreatorSampler:
         """Watch the API server's requests for up to `seconds`, and return who creates such objects."""
-        creators = self._creators.setdefault(scope, Creators(scope, self._deps.clock))
+        creators = self._creators.setdefault(scope, CreatorSampler(scope, self._deps.clock))
         await creators.observe(self._deps.api, seconds)
         return creators
 
@@ -178,7 +178,9 @@ class AutomaticBrakes:
             creators.note_nothing_stored(began)
         ruled_out = (s for s in self.ruled_out if s.resource == scope.resource)
         excluded = {each.user for each in ruled_out if each.namespace in ("", scope.namespace)}
-        unlikely = {each.user for each in self.scopes(BrakeState.WITHDRAWN)}.union(creators.idle)
+        unlikely = {each.user for each in self.scopes(BrakeState.WITHDRAWN)}.union(
+            creators.users_seen_without_growth
+        )
         # Rank twice: first without the unlikely users, and then with them, which puts them last.
         rankings = (
             creators.candidates(scope.namespace, s) for s in (excluded | unlikely, excluded)
@@ -193,7 +195,7 @@ class AutomaticBrakes:
         # A wide scope needs a user, or it would also deny clients that do not flood etcd.
         if not scope.lacks_user:
             return scope
-        user = (await self._observed(scope, seconds)).user
+        user = (await self._observed(scope, seconds)).dominant_user
         return replace(scope, user=user) if user else None
 
     async def is_enforced(self, brake: Brake) -> bool:
@@ -209,7 +211,9 @@ class AutomaticBrakes:
         """Raise KubeError if the API server would not admit such a brake."""
         assert self.policy is not None
         api = self._deps.api
-        brake = braking.automatic_brake(scope, api.server_now(), self.policy.seconds)
+        brake = braking.automatic_brake(
+            scope, api.server_now(), self.policy.automatic_brake_seconds
+        )
         await set_brake(api, brake, dry_run=True)
 
     async def set(
@@ -222,7 +226,7 @@ class AutomaticBrakes:
         assert self.policy is not None
         api = self._deps.api
         clock = self._deps.clock
-        seconds = TEST_BRAKE_SECONDS if trial else self.policy.seconds
+        seconds = TEST_BRAKE_SECONDS if trial else self.policy.automatic_brake_seconds
         brake = braking.automatic_brake(scope, api.server_now(), seconds, after_rescue=after_rescue)
         brake = replace(brake, reason=TEST_BRAKE_REASON) if trial else brake
         await (set_after_rescue(api, brake, clock) if after_rescue else set_brake(api, brake))
@@ -241,18 +245,18 @@ class AutomaticBrakes:
         )
         return message
 
-    def review(self, *, needed: bool, calm: Collection[str] = ()) -> braking.Review:
+    def review(self, *, needed: bool, calm: Collection[str] = ()) -> braking.BrakeReview:
         """Compare the records with the automatic brakes that exist, and return what to store, delete and renew.
 
         That a person has lifted a brake is forgotten once no brake is `needed`, or its resource is `calm`.
         """
         assert self.policy is not None
-        return braking.review(
+        return braking.review_brakes(
             self.records,
             [brake for brake in self.brakes if brake.automatic],
             self._deps.api.server_now(),
-            seconds=self.policy.seconds,
-            listed=self.policy.automatic,
+            brake_seconds=self.policy.automatic_brake_seconds,
+            listed=self.policy.automatic_resources,
             needed=needed,
             calm=calm,
         )
@@ -274,7 +278,7 @@ class AutomaticBrakes:
             message = f"The brake on {scope} was lifted. It is not set again in this flood episode."
             self._deps.events.post(self._ref, EventSeverity.NORMAL, "BrakeLifted", message)
         # If the policy lists no resource for automatic brakes, the operator has no right to delete any.
-        for brake in review.delete if self.policy.automatic else ():
+        for brake in review.delete if self.policy.automatic_resources else ():
             await lift_brake(self._deps.api, brake.name)
             self.brakes.remove(brake)
         return [brake for brake in review.renew if not is_test_brake(brake)]
@@ -285,7 +289,10 @@ class AutomaticBrakes:
         api = self._deps.api
         old = next(b for b in self.brakes if b.automatic and b.scope == scope)
         new = braking.automatic_brake(
-            scope, api.server_now(), self.policy.seconds, after_rescue=old.after_rescue
+            scope,
+            api.server_now(),
+            self.policy.automatic_brake_seconds,
+            after_rescue=old.after_rescue,
         )
         await set_brake(api, new)
         self.brakes.remove(old)

@@ -38,8 +38,8 @@ from etcdmaint.protection.brakes.decision import (
     BrakeInputs,
     decide,
 )
-from etcdmaint.protection.brakes.flood import STEP, Flood
-from etcdmaint.protection.brakes.flood_watch import fullest
+from etcdmaint.protection.brakes.flood import GROWTH_STEP_SHARE, Flood
+from etcdmaint.protection.brakes.flood_watch import fullest_member_sizes
 from etcdmaint.protection.brakes.late_brake import read_flood_size
 from etcdmaint.protection.protector import Protector
 
@@ -81,7 +81,7 @@ class BrakingStep:
         """
         store = self.store
         now = self.deps.clock.monotonic()
-        self.member_id, in_use, self.quota = fullest(self.protector.sampler.sizes)
+        self.member_id, in_use, self.quota = fullest_member_sizes(self.protector.sampler.sizes)
         if not self.quota:
             return
         is_nearly_full = in_use >= FLOOD_EPISODE_SHARE * self.quota
@@ -91,9 +91,9 @@ class BrakingStep:
             await store.tests.update(
                 store.watch, store.brakes, store.braked, self.deps.clock.monotonic()
             )
-        may_brake = bool(store.brakes.policy and store.brakes.policy.automatic)
+        may_brake = bool(store.brakes.policy and store.brakes.policy.automatic_resources)
         # From 70 % of the quota on, a brake may be needed soon: passes come faster, and read fresh sizes.
-        store.watch.is_close = may_brake and is_nearly_full
+        store.watch.reads_fresh_sizes = may_brake and is_nearly_full
         braked_resources = (scope.resource for scope in store.braked)
         resources = dict.fromkeys([*store.watch.floods, *braked_resources], now)
         store.flooded_at |= resources
@@ -160,9 +160,9 @@ class BrakingStep:
             for record in brakes.records
             if store.flooded_at.get(record.resource, store.began_at) < now - _CALM_SECONDS
         ]
-        # Brakes are needed while 70 % of the quota is `taken`: used in a way that no compaction gives back.
+        # Brakes are needed while 70 % of the quota is `uncompactable_quota_share`: used in a way that no compaction gives back.
         for brake in await brakes.tidy(
-            needed=self._observe("").taken >= FLOOD_EPISODE_SHARE, calm=calm
+            needed=self._observe("").uncompactable_quota_share >= FLOOD_EPISODE_SHARE, calm=calm
         ):
             size = await read_flood_size(self.cluster, self.member_id, self.keyspace, brake.scope)
             store.renewable[brake.scope] = size.bytes
@@ -178,13 +178,15 @@ class BrakingStep:
             store.watch.live,
             self._fragmented_bytes(flood),
             flood,
-            is_growing=store.watch.grows(resource),
-            is_full=is_full,
+            is_growing=store.watch.is_growing(resource),
+            nospace_armed=is_full,
             obstacle=store.brakes.obstacle(flood.source) if flood else "",
             brakes=[brake for brake in store.brakes.in_force if brake.scope.resource == resource],
-            ending={s: size for s, size in store.renewable.items() if s.resource == resource},
+            bytes_by_expiring_scope={
+                s: size for s, size in store.renewable.items() if s.resource == resource
+            },
             test_results=store.tests.results(resource),
-            takeover=self.deps.lease_timing.duration + self.deps.lease_timing.retry_period,
+            takeover_seconds=self.deps.lease_timing.duration + self.deps.lease_timing.retry_period,
         )
 
     def _fragmented_bytes(self, flood: Flood | None) -> int:
@@ -192,7 +194,11 @@ class BrakingStep:
         store = self.store
         sizes = self.protector.sampler.sizes.get(self.member_id)
         since_growth = self.deps.clock.monotonic() - store.watch.file_grew_at - SHORT_SECONDS
-        if flood and since_growth * flood.rate > STEP * self.quota and not store.renewable:
+        if (
+            flood
+            and since_growth * flood.bytes_per_second > GROWTH_STEP_SHARE * self.quota
+            and not store.renewable
+        ):
             # At its rate, the flood has added 1 % of the quota since the file last grew. So it fits the
             # free pages.
             return 0
@@ -202,14 +208,14 @@ class BrakingStep:
         )
         free_bytes = sizes.db_size - sizes.db_size_in_use if sizes else 0
         estimate = min(free_bytes, round(_MAX_FRAGMENTED_RATIO * inherited_bytes))
-        # `stranded` is what quota protection has measured: free bytes in spite of which the file grows.
-        return max(self.protector.stranded, estimate)
+        # `unusable_free_bytes` is what quota protection has measured: free bytes in spite of which the file grows.
+        return max(self.protector.unusable_free_bytes, estimate)
 
     async def _read_gained(self, scope: BrakeScope) -> int:
         """Read the latest writes, and return the bytes that the scope has been seen to gain in total."""
         watch = self.store.watch
         await watch.step(self.cluster, self.keyspace, self.protector.sampler.sizes, at_once=True)
-        return watch.gained(scope)
+        return watch.bytes_gained_in(scope)
 
     async def _find_users(self, scope: BrakeScope) -> tuple[str, ...]:
         """Return the users who may be creating the scope's objects, the likeliest first."""
@@ -243,7 +249,9 @@ class BrakingStep:
         await self.store.brakes.check(decision.scope)
         with suppress(EtcdError, TimeoutError):
             # Wait only while the flood takes 2.5 % of the quota: 5 s for 10 MiB/s and a quota of 2 GiB.
-            async with asyncio.timeout(_FILE_RESERVE / 2 * self.quota / facts.flood.rate):
+            async with asyncio.timeout(
+                _FILE_RESERVE / 2 * self.quota / facts.flood.bytes_per_second
+            ):
                 await self.store.watch.confirm(self.cluster, self.keyspace, self.member_id)
         # A person may have lifted a brake since the last read. The flood still counts as growing, however
         # long these reads took.
@@ -277,7 +285,7 @@ class BrakingStep:
         test = store.tests.end(scope)
         if self.protector.sampler.alarms:
             store.watch.forget(resource)
-        elif test and test.is_first:
+        elif test and test.is_user_unproven:
             # The flood went on under this user's first brake, so rule the user out.
             store.brakes.ruled_out.append(scope)
         await store.brakes.withdraw(scope, reason)
@@ -294,7 +302,9 @@ class BrakingStep:
             store.report_next_flood(scope.resource)
         # A test has paused the flood and lowered its measured rate, so keep the rate from before.
         earlier_test = store.tests.end(scope)
-        store.braked[scope] = earlier_test.flood.rate if earlier_test else flood.rate
+        store.braked[scope] = (
+            earlier_test.flood.bytes_per_second if earlier_test else flood.bytes_per_second
+        )
         # Take the baseline now: what was written before the brake is no proof that the flood goes on.
         gained = await self._read_gained(scope)
         if scope.user and not earlier_test:

@@ -38,7 +38,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_flood
-from etcdmaint.protection.brakes.flood_watch import FLOODED, FloodWatch
+from etcdmaint.protection.brakes.flood_watch import FLOOD_REASON, FloodWatch
 from etcdmaint.protection.reasons import NotProtected
 
 # One read of the latest revisions can take 10 MiB of memory.
@@ -124,10 +124,12 @@ class FloodController(Controller[WatchedStore]):
             self._report_floods(it)
         # While any brake is on record, the brakes are read every READ_SECONDS (10 s).
         pause = READ_SECONDS if it.has_records else math.inf
-        pause = min(pause, it.watch.pause, protected.protector.pause)
-        # `is_close`: automatic brakes are allowed, and 70 % of the quota is in use, so one may be needed soon.
+        pause = min(
+            pause, it.watch.seconds_until_next_step, protected.protector.seconds_until_next_sample
+        )
+        # `reads_fresh_sizes`: automatic brakes are allowed, and 70 % of the quota is in use, so one may be needed soon.
         # Then, and during a brake test, passes come every SHORT_SECONDS (2 s).
-        return min(pause, SHORT_SECONDS) if it.watch.is_close or it.is_testing else pause
+        return min(pause, SHORT_SECONDS) if it.watch.reads_fresh_sizes or it.is_testing else pause
 
     async def _step(
         self,
@@ -159,7 +161,7 @@ class FloodController(Controller[WatchedStore]):
         """Post an Event for each flood that is due for one, and have a changed condition written."""
         for flood in store.take_floods_to_report(self._deps.clock.monotonic()):
             message = f"{flood.describe()} {store.note if flood is store.watch.flood else ''}"
-            self._deps.events.post(store.ref, EventSeverity.WARNING, FLOODED, message.rstrip())
+            self._deps.events.post(store.ref, EventSeverity.WARNING, FLOOD_REASON, message.rstrip())
         self._notify_if_changed(store)
 
     def _notify_if_changed(self, store: WatchedStore) -> None:

@@ -19,7 +19,11 @@ from etcdmaint.errors import KubeError
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.protection.incidents import describe, news_in, with_incident
+from etcdmaint.protection.incidents import (
+    describe_incident,
+    incidents_with_new_action,
+    with_incident,
+)
 
 log = logging.getLogger(__name__)
 
@@ -46,12 +50,12 @@ class IncidentWriter:
     async def write(self, incidents: tuple[Incident, ...]) -> None:
         """Write the incidents if they have changed, and post an Event for each new action.
 
-        What cannot be written now is left for a later call. `news_in(a, b)` returns the incidents of `a` whose
+        What cannot be written now is left for a later call. `incidents_with_new_action(a, b)` returns the incidents of `a` whose
         action is not in `b`.
         """
         now = self._deps.clock.monotonic()
         if incidents == self._written or (
-            now < self._next_write_at and not news_in(incidents, self._tried)
+            now < self._next_write_at and not incidents_with_new_action(incidents, self._tried)
         ):
             return
         # `before` and `after` are the incidents on either side of this write. An EtcdCluster has no status for
@@ -68,11 +72,15 @@ class IncidentWriter:
                 self._next_write_at = now + _RETRY_SECONDS
                 return
             # Our own unanswered patches do not count as reported.
-            before = tuple(news_in(before, self._unanswered))
+            before = tuple(incidents_with_new_action(before, self._unanswered))
             self._unanswered = []
         # Skip what the status already had, and what this writer has reported before.
-        for each in news_in(news_in(after, before), self._written):
-            self._deps.events.post(self._ref, EventSeverity.WARNING, each.type, describe(each))
+        for each in incidents_with_new_action(
+            incidents_with_new_action(after, before), self._written
+        ):
+            self._deps.events.post(
+                self._ref, EventSeverity.WARNING, each.type, describe_incident(each)
+            )
         self._written = incidents
         self._next_write_at = now + _UPDATE_SECONDS
 
@@ -90,6 +98,8 @@ class IncidentWriter:
                 await self._deps.api.patch_status(self._ref, status, version)
             except asyncio.CancelledError:
                 # The timeout has passed, but the API server may still apply the patch.
-                self._unanswered += news_in(news_in(after, before), self._unanswered)
+                self._unanswered += incidents_with_new_action(
+                    incidents_with_new_action(after, before), self._unanswered
+                )
                 raise
         return before, after

@@ -8,7 +8,7 @@ revisions and by what is stored, and asks the same `decide` as the leader. `Prot
 `LateBraking.offer`.
 
 A flood's *source* is the resource, namespace and writer of its objects. A brake's *scope* is what it denies.
-`brakes.policy` is the admission policy that enforces brakes, and `policy.automatic` has the resources that the
+`brakes.policy` is the admission policy that enforces brakes, and `policy.automatic_resources` has the resources that the
 operator may brake. The user who floods has to be guessed. The leader can check its guess with a short *test
 brake*, but a rescue cannot.
 """
@@ -35,8 +35,8 @@ from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.protection.brakes.decision import BrakeAction, BrakeInputs, decide
-from etcdmaint.protection.brakes.flood import Flood, Source
-from etcdmaint.protection.brakes.flood_watch import fullest, read_changes
+from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
+from etcdmaint.protection.brakes.flood_watch import fullest_member_sizes, read_changes
 from etcdmaint.protection.brakes.late_brake import (
     BrakeOutcome,
     LateBrake,
@@ -70,7 +70,7 @@ class _Outage:
     began: float
     brakes: AutomaticBrakes
     sampler: ValueSizeSampler
-    source: Source | None = None
+    source: FloodOrigin | None = None
     scope: BrakeScope | None = None
     last_logged: str = ""
 
@@ -97,7 +97,7 @@ class LateBraking:
     ) -> LateBrake | None:
         """Return the brake that the rescue may set, or None. `began` is when this period of NOSPACE began."""
         deps = self._deps
-        member_id, _, quota = fullest(sizes)
+        member_id, _, quota = fullest_member_sizes(sizes)
         if not quota:
             return None
         if self._outage is None or self._outage.began != began:
@@ -133,8 +133,8 @@ class LateBraking:
         Raises _NoLateBrake with the reason if there is a source, but it may not be braked.
         """
         brakes = outage.brakes
-        member_id, in_use, quota = fullest(sizes)
-        if not (brakes.policy and brakes.policy.automatic):
+        member_id, in_use, quota = fullest_member_sizes(sizes)
+        if not (brakes.policy and brakes.policy.automatic_resources):
             return None
         brakes.records = brakes.review(needed=True).records
         await outage.find_source(cluster.client(member_id), keyspace)
@@ -150,12 +150,12 @@ class LateBraking:
         live = outage.sampler.live.size.capped_at(in_use)
         # No growth can be measured, so `decide` gets an infinite rate, and all stored bytes as `added`.
         flood = Flood(source, math.inf, live.most, quota, size.bytes)
-        facts = BrakeInputs(quota, live, flood=flood, is_growing=True, is_full=True)
+        facts = BrakeInputs(quota, live, flood=flood, is_growing=True, nospace_armed=True)
         decision = decide(facts)
         if decision.action is BrakeAction.FIND_USER and decision.scope:
             # No test brake can check this guess. So the user must send nearly all requests, and the objects
-            # must be of similar size (`even`).
-            if outage.scope is None and source.even:
+            # must be of similar size (`has_even_sizes`).
+            if outage.scope is None and source.has_even_sizes:
                 outage.scope = await brakes.with_user(decision.scope, _FIND_USER_SECONDS)
             # Skip a user who has had a brake already: it has not stopped the flood.
             tried_scopes = *brakes.scopes(BrakeState.WITHDRAWN), *brakes.scopes(BrakeState.IN_FORCE)

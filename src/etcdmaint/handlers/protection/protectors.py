@@ -46,7 +46,7 @@ from etcdmaint.observability.observers import RescueCounter
 from etcdmaint.observability.protection import show_last_rescue, show_protection, show_sizes
 from etcdmaint.observability.reclaimed import count_reclaimed
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
+from etcdmaint.protection.protector import AllowedActions, Protector, rescue_dependencies
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.protection.rescue.progress import LoggedProgress
 
@@ -68,7 +68,7 @@ class ProtectedCluster(Tracked):
     incidents: IncidentWriter
     stop: asyncio.Event
     """Set to end the protection. A rescue first waits for the member that is being defragmented."""
-    allowed: Protection | None = None
+    allowed: AllowedActions | None = None
     """What the object allows, as of the last version that was parsed."""
     parsed: bool = False
     """False if the object may have changed since `allowed` was parsed."""
@@ -253,8 +253,8 @@ class ProtectionController(Controller[ProtectedCluster]):
             self._set_condition(it, invalid)
             await self.release(it)
             return None
-        # An empty `Protection` allows neither early compaction nor a rescue.
-        is_protected = allowed != Protection()
+        # An empty `AllowedActions` allows neither early compaction nor a rescue.
+        is_protected = allowed != AllowedActions()
         it.off = not is_protected
         is_sampled = is_protected or (self._leaderless and self.resource is ETCD_CONNECTIONS)
         if it.stop.is_set() or it.deleting or not is_sampled:
@@ -273,7 +273,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         return pause
 
     async def _step(
-        self, tracked: ProtectedCluster, allowed: Protection
+        self, tracked: ProtectedCluster, allowed: AllowedActions
     ) -> tuple[float, Condition]:
         """Connect, and call `Protector.step`. Return the next pause, and the condition Protected.
 
@@ -283,11 +283,11 @@ class ProtectionController(Controller[ProtectedCluster]):
         now = self._deps.clock.monotonic()
         # `own_dial`: for a full etcd, try to connect even if another controller's attempt has just failed.
         cluster = await etcd.open(
-            tracked.generation, urgent=tracked.protector.urgent, own_dial=tracked.was_full
+            tracked.generation, urgent=tracked.protector.is_quota_near, own_dial=tracked.was_full
         )
         if cluster is None or etcd.target is None:
             assert etcd.error is not None
-            tracked.protector.unreachable(Condition(False, etcd.error.reason, str(etcd.error)))
+            tracked.protector.note_unreachable(Condition(False, etcd.error.reason, str(etcd.error)))
             return self._intervals.retry, tracked.protector.condition
         # The target is read again for a new generation, but a pause annotation makes none. So add it here.
         etcd.target = replace(
@@ -400,10 +400,10 @@ def _incidents(tracked: ProtectedCluster) -> tuple[Incident, ...]:
 
 def _is_in_burst(tracked: ProtectedCluster) -> bool:
     """Return whether early compaction is allowed, and the quota is so near that it is urgent."""
-    return bool(tracked.allowed and tracked.allowed.retention) and tracked.protector.urgent
+    return bool(tracked.allowed and tracked.allowed.retention) and tracked.protector.is_quota_near
 
 
-def _protection(spec: QuotaProtectionSpec, interval: float) -> Protection:
+def _protection(spec: QuotaProtectionSpec, interval: float) -> AllowedActions:
     """Convert the spec, and the regular compaction interval, into the settings of `Protector`."""
     retention = Retention(spec.keep_seconds, spec.keep_seconds_when_critical, interval)
-    return Protection(retention if spec.early_compaction else None, spec.rescue)
+    return AllowedActions(retention if spec.early_compaction else None, spec.rescue)

@@ -41,7 +41,7 @@ def is_test_brake(brake: Brake) -> bool:
 
 def _window(flood: Flood) -> float:
     """Return the seconds within which this flood shows, if it goes on."""
-    return max(_WINDOW, 2 * flood.largest / flood.rate)
+    return max(_WINDOW, 2 * flood.largest_object_bytes / flood.bytes_per_second)
 
 
 def can_test(flood: Flood) -> bool:
@@ -51,12 +51,12 @@ def can_test(flood: Flood) -> bool:
 
 @dataclass(slots=True)
 class BrakeTest:
-    """Follows the growth of a braked scope, which had `gained` so many bytes at the monotonic time `at`."""
+    """Follows the growth of a braked scope, which had `gained_bytes_at_start` so many bytes at the monotonic time `window_began_at`."""
 
     flood: Flood
-    at: float
-    gained: float
-    is_first: bool = False
+    window_began_at: float
+    gained_bytes_at_start: float
+    is_user_unproven: bool = False
     """Whether there is no evidence yet that this user is the writer."""
     result: BrakeTestResult = BrakeTestResult.RUNNING
     _braked: bool = True
@@ -67,8 +67,8 @@ class BrakeTest:
 
         Once the brake has ended, the growth of one window is enough, however long it took.
         """
-        seconds = max(_window(self.flood), now - self.at if self._braked else 0)
-        return gained - self.gained >= self.flood.rate * seconds / 3
+        seconds = max(_window(self.flood), now - self.window_began_at if self._braked else 0)
+        return gained - self.gained_bytes_at_start >= self.flood.bytes_per_second * seconds / 3
 
     def update(self, now: float, gained: float, *, braked: bool, enforced: bool) -> None:
         """Update the result. Growth counts against a brake only if it was `enforced` before and after."""
@@ -82,11 +82,11 @@ class BrakeTest:
                 )
             elif self.result is BrakeTestResult.STOPPED:
                 self.result = BrakeTestResult.CAME_BACK
-        elif braked and now - self.at >= _window(self.flood):
+        elif braked and now - self.window_began_at >= _window(self.flood):
             self.result = BrakeTestResult.STOPPED
         else:
             return
         # Begin the next window.
-        self.at = now
-        self.gained = gained
+        self.window_began_at = now
+        self.gained_bytes_at_start = gained
         self._enforced = enforced

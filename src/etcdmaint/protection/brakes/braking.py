@@ -59,7 +59,7 @@ def automatic_brake(
 
 
 @dataclass(frozen=True, slots=True)
-class Review:
+class BrakeReview:
     """The records as they are to be stored, and then the brakes to `renew` and to `delete`."""
 
     records: tuple[BrakeRecord, ...]
@@ -67,16 +67,16 @@ class Review:
     delete: tuple[Brake, ...]
 
 
-def review(
+def review_brakes(
     records: Iterable[BrakeRecord],
     brakes: Sequence[Brake],
     now: datetime,
     *,
-    seconds: int,
+    brake_seconds: int,
     listed: Collection[str],
     needed: bool,
     calm: Collection[str] = (),
-) -> Review:
+) -> BrakeReview:
     """Compare the records with the automatic brakes that exist, and return what to store, renew and delete.
 
     The operator removes a record before its brake, so a recorded brake that is gone was lifted by a person.
@@ -101,8 +101,10 @@ def review(
         if state is not BrakeState.IN_FORCE and needed and scope.resource not in calm
     }
     states = remembered | {brake.scope: BrakeState.IN_FORCE for brake in in_force}
-    ending = (brake for brake in in_force if (brake.until - now).total_seconds() < seconds / 2)
-    return Review(
+    ending = (
+        brake for brake in in_force if (brake.until - now).total_seconds() < brake_seconds / 2
+    )
+    return BrakeReview(
         tuple(BrakeRecord.from_scope(scope, states[scope]) for scope in sorted(states, key=str)),
         tuple(brake for brake in ending if needed and brake.scope.resource in listed),
         tuple(brake for brake in brakes if brake not in in_force),

@@ -32,7 +32,7 @@ _MIN_SHARE = 0.8
 _MAX_REQUESTS: Final = 400
 
 
-class Creators:
+class CreatorSampler:
     """Samples the requests that create objects in one brake scope, and ranks the users who send them."""
 
     def __init__(self, scope: BrakeScope, clock: Clock) -> None:
@@ -48,7 +48,7 @@ class Creators:
         return Counter(row["UserName"] for row in rows if cells.items() <= row.items())
 
     @property
-    def user(self) -> str:
+    def dominant_user(self) -> str:
         """The user who has sent nearly all recent requests, or "" if there is none or too few were seen."""
         users = self._users()
         min_requests = _MIN_SHARE * users.total() if users.total() >= _MIN_REQUESTS else math.inf
@@ -61,7 +61,7 @@ class Creators:
                 row["Idle"] = "yes"
 
     @property
-    def idle(self) -> Collection[str]:
+    def users_seen_without_growth(self) -> Collection[str]:
         """The users who were seen while nothing was stored."""
         return self._users(Idle="yes")
 
@@ -99,7 +99,7 @@ class Creators:
                 self._seen = dict(list(self._seen.items())[-_MAX_REQUESTS:])
                 # Stop early once one user dominates, and this call has seen enough requests itself.
                 if (
-                    self.user
+                    self.dominant_user
                     and sum(seen_at >= began for seen_at, _ in self._seen.values()) >= _MIN_REQUESTS
                 ):
                     return

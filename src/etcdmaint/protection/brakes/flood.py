@@ -1,7 +1,7 @@
 """Decides from new objects and their counts whether one resource floods etcd, and describes it. Pure.
 
 A *flood* is a resource whose new objects fill the quota, which no compaction can undo. `FloodWatch` keeps one
-`Inflow` for each resource. The latest revisions show who creates objects, but they are a sample, and can miss
+`ResourceGrowth` for each resource. The latest revisions show who creates objects, but they are a sample, and can miss
 deletions. So they only show when to count. A flood is proven by growth between exact counts, which neither
 history nor churn can imitate.
 
@@ -22,9 +22,9 @@ from etcdmaint.health.room.filling import seconds_until_full
 from etcdmaint.quantities import format_size, rough_duration
 
 # Shares of the quota.
-STEP: Final = 0.01
+GROWTH_STEP_SHARE: Final = 0.01
 """The least growth after which the latest revisions are read, or the objects counted."""
-PROOF: Final = 0.02
+FLOOD_PROOF_SHARE: Final = 0.02
 """The growth that proves a flood. No brake can be placed more exactly, so its thresholds keep this margin."""
 _RECOUNT: Final = 0.05
 """The growth after which a proven flood is counted again."""
@@ -46,7 +46,7 @@ _LARGE_OBJECT = 500_000
 _HISTORY_SECONDS: Final = 900
 
 
-class Change(NamedTuple):
+class KeyChange(NamedTuple):
     """A new object, and the bytes that it takes in the file. `writer` is "" if the object names none.
 
     A deleted object has no size and no writer, until `with_deleted_sizes` has guessed them. `key` is a hash.
@@ -59,10 +59,10 @@ class Change(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Source:
+class FloodOrigin:
     """Who creates most bytes of a resource, and in which namespace. Each is "" if none stands out.
 
-    `is_object`: whether these are Kubernetes objects. `even`: whether their sizes are so alike that whoever
+    `is_object`: whether these are Kubernetes objects. `has_even_sizes`: whether their sizes are so alike that whoever
     creates four fifths of them has written most of the bytes.
     """
 
@@ -70,7 +70,7 @@ class Source:
     namespace: str = ""
     writer: str = ""
     is_object: bool = True
-    even: bool = True
+    has_even_sizes: bool = True
 
     def __str__(self) -> str:
         where = f" in namespace {self.namespace}" if self.namespace else ""
@@ -85,32 +85,34 @@ class Source:
 
 @dataclass(frozen=True, slots=True)
 class Flood:
-    """A resource that grows by `rate` bytes a second, in a store with `live` bytes of live data.
+    """A resource that grows by `bytes_per_second` bytes a second, in a store with `live_bytes` bytes of live data.
 
-    The source was seen to have `added` so many bytes, and its writer `added_anywhere` in all namespaces.
+    The source was seen to have `added_bytes` so many bytes, and its writer `added_bytes_in_all_namespaces` in all namespaces.
     """
 
-    source: Source
-    rate: float
-    live: int
+    source: FloodOrigin
+    bytes_per_second: float
+    live_bytes: int
     quota: int
-    added: float = 0.0
-    added_anywhere: float = 0.0
-    largest: int = 0
+    added_bytes: float = 0.0
+    added_bytes_in_all_namespaces: float = 0.0
+    largest_object_bytes: int = 0
     """The size of the largest among the resource's latest objects."""
-    mean: float = 0.0
+    mean_object_bytes: float = 0.0
     """The mean size of the source's own latest objects."""
 
     @property
     def seconds_left(self) -> float:
         """How long it takes live data to reach the quota. The file gets there earlier."""
-        return seconds_until_full(self.quota - self.live, live_rate=self.rate)
+        return seconds_until_full(self.quota - self.live_bytes, live_rate=self.bytes_per_second)
 
     @property
-    def copied(self) -> int:
+    def bytes_copied_by_compaction(self) -> int:
         """The bytes by which the next compaction may grow the file; 0 unless the objects are large."""
-        copies = min(_COPIED_OBJECTS * self.mean, self.rate * _HISTORY_SECONDS)
-        return int(copies) if self.mean >= _LARGE_OBJECT else 0
+        copies = min(
+            _COPIED_OBJECTS * self.mean_object_bytes, self.bytes_per_second * _HISTORY_SECONDS
+        )
+        return int(copies) if self.mean_object_bytes >= _LARGE_OBJECT else 0
 
     def describe(self) -> str:
         """Return the sentences for a condition, an Event or a log, with what helps."""
@@ -119,14 +121,16 @@ class Flood:
         if source.is_object and not source.scope.is_exempt:
             remedy = f"Stop the writer, or run `{source.scope.command}` in the cluster that this etcd serves."
         return (
-            f"New {source} are filling etcd, by {format_size(round(60 * self.rate))} a minute. "
-            f"Live data takes about {100 * self.live // self.quota} % of the quota at most. It fills the quota "
+            f"New {source} are filling etcd, by {format_size(round(60 * self.bytes_per_second))} a minute. "
+            f"Live data takes about {100 * self.live_bytes // self.quota} % of the quota at most. It fills the quota "
             f"within {rough_duration(max(1, self.seconds_left))} at this pace. Compaction does not help. "
             f"{remedy}"
         )
 
 
-def with_deleted_sizes(changes: Sequence[Change], earlier: Iterable[Change] = ()) -> list[Change]:
+def with_deleted_sizes(
+    changes: Sequence[KeyChange], earlier: Iterable[KeyChange] = ()
+) -> list[KeyChange]:
     """Return the changes with a writer and a negative size for each deletion, which etcd does not report.
 
     They are those of its creation if that was seen, or else of the last creation in its namespace. Without
@@ -135,16 +139,18 @@ def with_deleted_sizes(changes: Sequence[Change], earlier: Iterable[Change] = ()
     created = [each for each in (*earlier, *changes) if each.size > 0]
     by_key = {each.key: each for each in created}
     by_namespace = {each.namespace: each for each in created}
-    unknown = Change("", "", round(fmean([each.size for each in created] or [0])))
+    unknown = KeyChange("", "", round(fmean([each.size for each in created] or [0])))
 
-    def undo(deleted: Change) -> Change:
+    def undo(deleted: KeyChange) -> KeyChange:
         like = by_key.get(deleted.key) or by_namespace.get(deleted.namespace, unknown)
         return deleted._replace(writer=like.writer, size=-like.size)
 
     return [each if each.size else undo(each) for each in changes]
 
 
-def source_of(resource: str, changes: Sequence[Change], *, is_object: bool = True) -> Source:
+def source_of(
+    resource: str, changes: Sequence[KeyChange], *, is_object: bool = True
+) -> FloodOrigin:
     """Name the writer that has gained most bytes by these changes, and the namespace that has most of those.
 
     A writer needs over a third of the bytes, and a namespace two thirds. A third is enough for the namespace
@@ -160,7 +166,7 @@ def source_of(resource: str, changes: Sequence[Change], *, is_object: bool = Tru
     sizes = sorted((each.size for each in source_changes if each.size > 0), reverse=True)
     # The largest fifth of the objects has less than half of the bytes.
     even = 2 * sum(sizes[: math.ceil(len(sizes) / 5)]) < sum(sizes)
-    return Source(resource, namespace, writer, is_object, even)
+    return FloodOrigin(resource, namespace, writer, is_object, even)
 
 
 def _dominant_name(sizes: Iterable[tuple[str, int]], share: float) -> str:
@@ -172,52 +178,52 @@ def _dominant_name(sizes: Iterable[tuple[str, int]], share: float) -> str:
     return next((name for name, size in sums.most_common(1) if size > share * gained), "")
 
 
-class Inflow:
+class ResourceGrowth:
     """Tracks the growth of one resource in an etcd with this `quota`. Times are monotonic seconds.
 
-    `add` estimates the growth from sampled changes, and `count` corrects it. `rate` is not 0 once two counts
+    `add` estimates the growth from sampled changes, and `correct_by_count` corrects it. `proven_bytes_per_second` is not 0 once two counts
     prove a flood. A *step* is a growth by 1 % of the quota.
     """
 
     def __init__(self, resource: str, prefix: bytes, quota: int, *, is_object: bool) -> None:
         self.resource = resource
         self.prefix = prefix
-        self.grown = 0.0
+        self.grown_bytes = 0.0
         """The bytes gained since tracking began: counted, and estimated since the last count."""
         self._quota = quota
         self._is_object = is_object
-        self._recent = deque[Change](maxlen=_MAX_CHANGES)
+        self._recent = deque[KeyChange](maxlen=_MAX_CHANGES)
         self._gains = Counter[tuple[str, str]]()
         """The bytes that each namespace and writer seems to have gained since tracking began."""
         self._counts = deque[tuple[float, float]](maxlen=_MAX_COUNTS)
-        """The counts that may prove growth: when each was made, and `grown` as it showed it."""
+        """The counts that may prove growth: when each was made, and `grown_bytes` as it showed it."""
         self._objects: int | None = None
-        # Values of `grown`: `_counted` at the last count, `_lowest` at the lowest count, `_floor` at the last
-        # count or `forget`, and `_stepped` at the last step.
+        # Values of `grown_bytes`: `_counted` at the last count, `_lowest` at the lowest count, `_floor` at the last
+        # count or `forget_proof`, and `_stepped` at the last step.
         self._counted = self._lowest = self._floor = self._stepped = 0.0
         self._stepped_at = -math.inf
         self._created_bytes = self._created = self._mean_size = 0.0
 
     @property
-    def uncounted(self) -> float:
+    def bytes_since_count(self) -> float:
         """The bytes by which it seems to have grown since the last count."""
-        return self.grown - self._floor
+        return self.grown_bytes - self._floor
 
     @property
-    def packed(self) -> float:
-        """The bytes that all its objects take if they are packed like the latest. Needs a `rate`."""
+    def packed_bytes(self) -> float:
+        """The bytes that all its objects take if they are packed like the latest. Needs a `proven_bytes_per_second`."""
         sizes = [each.size for each in self._recent if each.size > 0]
-        return (self._objects or 0) * fmean(sizes) + self.uncounted if sizes else math.inf
+        return (self._objects or 0) * fmean(sizes) + self.bytes_since_count if sizes else math.inf
 
     def flood(self, at: float, live: int) -> Flood:
-        """Describe the growth as a flood, given etcd's `live` bytes. Needs a `rate`."""
+        """Describe the growth as a flood, given etcd's `live` bytes. Needs a `proven_bytes_per_second`."""
         source = source_of(self.resource, self._recent, is_object=self._is_object)
         # The sampled changes show whose the growth is, and the counts how large.
-        scale = (self.grown - self._lowest) / max((+self._gains).total(), 1)
+        scale = (self.grown_bytes - self._lowest) / max((+self._gains).total(), 1)
         gains = {
             where: size for (where, writer), size in self._gains.items() if writer == source.writer
         }
-        anywhere = sum(gains.values()) if source.writer else self.gained(source.namespace)
+        anywhere = sum(gains.values()) if source.writer else self.bytes_gained_in(source.namespace)
         added = gains.get(source.namespace, 0) if source.writer and source.namespace else anywhere
         largest = max(each.size for each in self._recent)
         writer_changes = (each for each in self._recent if source.writer in ("", each.writer))
@@ -226,15 +232,22 @@ class Inflow:
         )
         mean = fmean([each.size for each in source_changes if each.size > 0] or [0])
         return Flood(
-            source, self.rate(at), live, self._quota, scale * added, scale * anywhere, largest, mean
+            source,
+            self.proven_bytes_per_second(at),
+            live,
+            self._quota,
+            scale * added,
+            scale * anywhere,
+            largest,
+            mean,
         )
 
-    def gained(self, namespace: str) -> int:
+    def bytes_gained_in(self, namespace: str) -> int:
         """Return the bytes that a namespace, or all for "", seems to have gained so far."""
         gains = self._gains.items()
         return sum(size for (where, _), size in gains if not namespace or where in ("", namespace))
 
-    def add(self, at: float, changes: Sequence[Change], scale: float) -> None:
+    def add(self, at: float, changes: Sequence[KeyChange], scale: float) -> None:
         """Add sampled changes, each of which represents `scale` real ones."""
         changes = with_deleted_sizes(changes, self._recent)
         self._recent += changes
@@ -251,41 +264,44 @@ class Inflow:
             self._created_bytes += scale * sum(created)
             self._created += scale * len(created)
             self._mean_size = self._created_bytes / self._created
-        self.grown += scale * sum(each.size for each in changes)
-        if self.grown - self._stepped >= STEP * self._quota:
-            self._stepped = self.grown
+        self.grown_bytes += scale * sum(each.size for each in changes)
+        if self.grown_bytes - self._stepped >= GROWTH_STEP_SHARE * self._quota:
+            self._stepped = self.grown_bytes
             self._stepped_at = at
-        elif self.uncounted <= -STEP * self._quota:
-            self.forget()
+        elif self.bytes_since_count <= -GROWTH_STEP_SHARE * self._quota:
+            self.forget_proof()
 
-    def forget(self, at: float | None = None) -> None:
+    def forget_proof(self, at: float | None = None) -> None:
         """Drop the proof of growth. A new one begins with the next count, or at the time `at`."""
         self._counts.clear()
-        self._counts += [] if at is None else [(at, self.grown)]
+        self._counts += [] if at is None else [(at, self.grown_bytes)]
         self._recent.clear()
-        self._floor = self._stepped = self.grown
+        self._floor = self._stepped = self.grown_bytes
 
     def needs_count(self, at: float) -> bool:
         """Whether it seems to have grown since the last count. A proven flood is counted less often."""
-        return self.uncounted >= (_RECOUNT if self.rate(at) else STEP) * self._quota
+        return (
+            self.bytes_since_count
+            >= (_RECOUNT if self.proven_bytes_per_second(at) else GROWTH_STEP_SHARE) * self._quota
+        )
 
-    def count(self, at: float, objects: int) -> None:
+    def correct_by_count(self, at: float, objects: int) -> None:
         """Replace the estimate by an exact number of objects."""
         if self._objects is not None:
-            self.grown = self._counted + (objects - self._objects) * self._mean_size
-            if self.grown - self._counted < STEP * self._quota / 4:
+            self.grown_bytes = self._counted + (objects - self._objects) * self._mean_size
+            if self.grown_bytes - self._counted < GROWTH_STEP_SHARE * self._quota / 4:
                 self._counts.clear()  # the new objects have only replaced others
-        self._counts.append((at, self.grown))
+        self._counts.append((at, self.grown_bytes))
         self._objects = objects
-        self._counted = self.grown
-        self._floor = self.grown
-        self._lowest = min(self._lowest, self.grown)
-        self._stepped = min(self._stepped, self.grown)
+        self._counted = self.grown_bytes
+        self._floor = self.grown_bytes
+        self._lowest = min(self._lowest, self.grown_bytes)
+        self._stepped = min(self._stepped, self.grown_bytes)
         self._created_bytes = self._created = 0.0
 
-    def rate(self, at: float) -> float:
+    def proven_bytes_per_second(self, at: float) -> float:
         """Return the bytes a second by which it is proven to grow, or 0 if it has stopped or is slow."""
-        proof = PROOF * self._quota
+        proof = FLOOD_PROOF_SHARE * self._quota
         # The counts since which it has grown by at least 2 % of the quota. The rate is taken from the latest of
         # them.
         earlier = [count for count in self._counts if self._counted - count[1] >= proof]
@@ -297,10 +313,12 @@ class Inflow:
         if rate * _SLOWEST_SECONDS < self._quota:
             return 0.0
         # It has stopped if no step came within the time of three, and at least a minute.
-        silence = max(_SHORTEST_SILENCE_SECONDS, 3 * STEP * self._quota / rate)
+        silence = max(_SHORTEST_SILENCE_SECONDS, 3 * GROWTH_STEP_SHARE * self._quota / rate)
         return rate if at - self._stepped_at <= silence else 0.0
 
     def is_growing(self, at: float) -> bool:
         """Whether the last step of a flood is about as recent as its rate suggests."""
-        rate = self.rate(at)
-        return bool(rate) and at - self._stepped_at <= max(5.0, 2 * STEP * self._quota / rate)
+        rate = self.proven_bytes_per_second(at)
+        return bool(rate) and at - self._stepped_at <= max(
+            5.0, 2 * GROWTH_STEP_SHARE * self._quota / rate
+        )

@@ -4,8 +4,8 @@ The operator and `etcdmaint protect` call `FloodWatch.step` repeatedly. From 40 
 latest revisions whenever the bytes in use have grown by another 1 %. It counts a resource only when those show
 that it grows, and it samples all live data only once that is proven.
 
-An `Inflow` tracks one resource. Its `grown` is the bytes that the resource has gained, and its `rate` is 0
-until two counts prove that growth. `STEP` is 1 % of the quota. A `ByteRange` is an estimate: `least`, `likely`
+An `ResourceGrowth` tracks one resource. Its `grown_bytes` is the bytes that the resource has gained, and its `rate` is 0
+until two counts prove that growth. `GROWTH_STEP_SHARE` is 1 % of the quota. A `ByteRange` is an estimate: `least`, `likely`
 and `most`. A *brake* makes the API server deny new objects of a flood's writer.
 """
 
@@ -36,7 +36,13 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, MemberStatus, prefix_end
 from etcdmaint.health.restore_detection import RestoreDetector
 from etcdmaint.health.room.pages import PagePacker
-from etcdmaint.protection.brakes.flood import STEP, Change, Flood, Inflow, with_deleted_sizes
+from etcdmaint.protection.brakes.flood import (
+    GROWTH_STEP_SHARE,
+    Flood,
+    KeyChange,
+    ResourceGrowth,
+    with_deleted_sizes,
+)
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.groups import GroupBy, Grouper
@@ -45,7 +51,7 @@ from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from etcdmaint.storage.usage import entry_file_bytes, file_bytes
 from etcdmaint.storage.writes.latest_changes import MAX_CHANGE_REVISIONS, latest_changes
 
-FLOODED: Final = NotProtected.LIVE_DATA_GROWS
+FLOOD_REASON: Final = NotProtected.LIVE_DATA_GROWS
 """The reason of the condition Protected, and of the Event."""
 
 # Shares of the quota: from which bytes in use on it watches, and from which live data on it reports.
@@ -66,7 +72,7 @@ class ResourceChanges:
 
     resource: str
     is_object: bool
-    changes: list[Change] = field(default_factory=list)
+    changes: list[KeyChange] = field(default_factory=list)
 
 
 def changes_by_prefix(
@@ -89,20 +95,20 @@ def changes_by_prefix(
         # Secret's name to its own.
         writer = "" if "/" in group.by or not entry.version else group.by[:128]
         size = len(entry.key) + len(entry.value) if entry.version else 0
-        changes[prefix].changes.append(Change(group.namespace, writer, size, hash(entry.key)))
+        changes[prefix].changes.append(KeyChange(group.namespace, writer, size, hash(entry.key)))
     for each in changes.values():
         each.changes = _as_packed(each.changes)
     return changes
 
 
-def new_share(entries: Sequence[KeyValue], keyspace: Keyspace) -> float:
+def share_of_new_objects(entries: Sequence[KeyValue], keyspace: Keyspace) -> float:
     """Return how much of these writes is new keys, after the deletions are subtracted."""
     written = sum(entry_file_bytes(entry) for entry in entries if entry.version)
     changes = (with_deleted_sizes(r.changes) for r in changes_by_prefix(entries, keyspace).values())
     return min(1, max(0, sum(c.size for each in changes for c in each)) / max(written, 1))
 
 
-def _as_packed(changes: list[Change]) -> list[Change]:
+def _as_packed(changes: list[KeyChange]) -> list[KeyChange]:
     """Return the changes with the sizes that they take in the file, when packed in this order."""
     repeated = list(islice(cycle(c.size for c in changes if c.size), MAX_CHANGE_REVISIONS))
     pages = PagePacker()
@@ -122,7 +128,7 @@ async def read_changes(member: MemberClient, after: int = 0) -> tuple[list[KeyVa
     return entries, history.revision
 
 
-def fullest(sizes: Mapping[int, MemberSizes]) -> tuple[int, int, int]:
+def fullest_member_sizes(sizes: Mapping[int, MemberSizes]) -> tuple[int, int, int]:
     """Return the ID, the bytes in use and the quota of the member nearest to a known quota; else zeros."""
     known = ((i, each.db_size_in_use, each.quota) for i, each in sizes.items() if each.quota)
     return max(known, key=lambda member: member[1] / member[2], default=(0, 0, 0))
@@ -140,7 +146,7 @@ class FloodWatch:
 
     def __init__(self, clock: Clock) -> None:
         self.flood: Flood | None = None
-        self.is_close = False
+        self.reads_fresh_sizes = False
         """Whether `step` reads the sizes itself. For a caller that steps more often than it samples."""
         self.file_grew_at = -math.inf
         self._file = math.inf
@@ -150,7 +156,7 @@ class FloodWatch:
         self._reset()
 
     def _reset(self) -> None:
-        self._inflows: dict[str, Inflow] = {}
+        self._inflows: dict[str, ResourceGrowth] = {}
         self._sampler = ValueSizeSampler(self._clock)
         self._grown_at_sample: dict[str, float] = {}
         self._revision = self._lowest = self._in_use = 0
@@ -162,14 +168,14 @@ class FloodWatch:
     @property
     def condition(self) -> Condition | None:
         """The condition Protected during a flood."""
-        return Condition(False, FLOODED, self.flood.describe()) if self.flood else None
+        return Condition(False, FLOOD_REASON, self.flood.describe()) if self.flood else None
 
     @property
     def live(self) -> ByteRange:
         """The estimated live data: the last sample, plus the growth since. Without one, all that is in use."""
         sampled = self._sampled
         before = self._grown_at_sample
-        grown = sum(each.grown - before.get(name, 0) for name, each in self._inflows.items())
+        grown = sum(each.grown_bytes - before.get(name, 0) for name, each in self._inflows.items())
         least, likely, most = (round(n + grown) if sampled.most else self._in_use for n in sampled)
         # What else has come into use during a flood is history.
         most = max(likely, round(min(most, self._in_use_without_growth + self._grown)))
@@ -177,29 +183,32 @@ class FloodWatch:
 
     @property
     def _grown(self) -> float:
-        return sum(each.grown for each in self._inflows.values())
+        return sum(each.grown_bytes for each in self._inflows.values())
 
-    def grows(self, resource: str) -> bool:
+    def is_growing(self, resource: str) -> bool:
         """Whether the flood of this resource has grown just now."""
         now = self._clock.monotonic()
         return resource in self.floods and self._inflows[resource].is_growing(now)
 
-    def gained(self, scope: BrakeScope) -> int:
+    def bytes_gained_in(self, scope: BrakeScope) -> int:
         """Return the bytes that were seen added to the resource and namespace of a scope."""
         inflow = self._inflows.get(scope.resource)
-        return inflow.gained(scope.namespace) if inflow else 0
+        return inflow.bytes_gained_in(scope.namespace) if inflow else 0
 
     @property
-    def pause(self) -> float:
+    def seconds_until_next_step(self) -> float:
         """The most seconds until the next `step`: the time in which the flood takes 1 % of the quota."""
         if self.flood is None:
             return math.inf
-        return min(_FLOOD_READ_SECONDS, max(0.5, STEP * self.flood.quota / self.flood.rate))
+        return min(
+            _FLOOD_READ_SECONDS,
+            max(0.5, GROWTH_STEP_SHARE * self.flood.quota / self.flood.bytes_per_second),
+        )
 
     def forget(self, resource: str = "") -> None:
         """Begin anew to gather proof of one resource, or of all, because a brake has changed the writes."""
         for inflow in (each for each in self._inflows.values() if resource in ("", each.resource)):
-            inflow.forget(self._clock.monotonic())
+            inflow.forget_proof(self._clock.monotonic())
         self._find_floods()
 
     async def step(
@@ -214,13 +223,13 @@ class FloodWatch:
 
         It reads only if that is due by the members' latest `sizes`, or `at_once`.
         """
-        member_id, _, quota = fullest(sizes)
+        member_id, _, quota = fullest_member_sizes(sizes)
         if not quota:
             return self.forget()
         member = cluster.client(member_id)
         size: MemberSizes | MemberStatus = sizes[member_id]
         with suppress(EtcdError):  # a member does not answer while it is defragmented
-            size = await member.status(timeout=_FRESH_SECONDS) if self.is_close else size
+            size = await member.status(timeout=_FRESH_SECONDS) if self.reads_fresh_sizes else size
         if size.db_size > self._file:
             self.file_grew_at = self._clock.monotonic()
         self._file = size.db_size
@@ -234,8 +243,10 @@ class FloodWatch:
             return None
         self._in_use = in_use
         self._lowest = min(self._lowest, in_use)
-        is_old = self._clock.monotonic() - self._read_at >= min(_QUIET_READ_SECONDS, self.pause)
-        if at_once or is_old or in_use - self._lowest >= STEP * quota:
+        is_old = self._clock.monotonic() - self._read_at >= min(
+            _QUIET_READ_SECONDS, self.seconds_until_next_step
+        )
+        if at_once or is_old or in_use - self._lowest >= GROWTH_STEP_SHARE * quota:
             self._lowest = in_use
             self._read_at = self._clock.monotonic()
             async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
@@ -256,7 +267,7 @@ class FloodWatch:
         """Replace what is estimated of the floods by counts and a new sample."""
         async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
             for inflow in (self._inflows[resource] for resource in self.floods):
-                if inflow.uncounted >= STEP * self._store[2]:
+                if inflow.bytes_since_count >= GROWTH_STEP_SHARE * self._store[2]:
                     await self._count(cluster.client(member_id), inflow)
         await self.measure(cluster, keyspace, within=_FRESH_SECONDS)
 
@@ -266,7 +277,7 @@ class FloodWatch:
         async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
             await self._sampler.read(cluster, keyspace, since=self._clock.monotonic() - within)
         if self._sampler.taken_at != before:
-            self._grown_at_sample = {name: each.grown for name, each in self._inflows.items()}
+            self._grown_at_sample = {name: each.grown_bytes for name, each in self._inflows.items()}
             self._sampled = self._narrowed_sample()
         self._find_floods()
         return self.live.most
@@ -279,15 +290,17 @@ class FloodWatch:
         least, likely, most = self._sampler.live.size
         for inflow in self._growing():
             part = self._sampler.live.below(inflow.prefix)
-            size = round(max(part.likely, min(inflow.packed, part.most)))
+            size = round(max(part.likely, min(inflow.packed_bytes, part.most)))
             likely = likely + size - part.likely
             most = most + size - part.most
         return ByteRange(least, likely, most)
 
-    def _growing(self) -> list[Inflow]:
+    def _growing(self) -> list[ResourceGrowth]:
         now = self._clock.monotonic()
-        growing = (each for each in self._inflows.values() if each.rate(now))
-        return sorted(growing, key=lambda each: (not each.is_growing(now), -each.rate(now)))
+        growing = (each for each in self._inflows.values() if each.proven_bytes_per_second(now))
+        return sorted(
+            growing, key=lambda each: (not each.is_growing(now), -each.proven_bytes_per_second(now))
+        )
 
     def _find_floods(self) -> None:
         now = self._clock.monotonic()
@@ -315,15 +328,19 @@ class FloodWatch:
             name = changes.resource
             if name not in self._inflows:
                 if len(self._inflows) >= _MAX_RESOURCES:
-                    del self._inflows[min(self._inflows.values(), key=lambda i: i.grown).resource]
-                self._inflows[name] = Inflow(name, prefix, quota, is_object=changes.is_object)
+                    del self._inflows[
+                        min(self._inflows.values(), key=lambda i: i.grown_bytes).resource
+                    ]
+                self._inflows[name] = ResourceGrowth(
+                    name, prefix, quota, is_object=changes.is_object
+                )
             self._inflows[name].add(now, changes.changes, scale)
 
-    async def _count(self, member: MemberClient, inflow: Inflow) -> None:
+    async def _count(self, member: MemberClient, inflow: ResourceGrowth) -> None:
         began = self._clock.monotonic()
         prefix = inflow.prefix
         answer = await member.range(
             prefix, prefix_end(prefix), revision=self._revision, count_only=True
         )
-        inflow.count(began, answer.count)
+        inflow.correct_by_count(began, answer.count)
         self._rest_until = began + _REST * (self._clock.monotonic() - began)

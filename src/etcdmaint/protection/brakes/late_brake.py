@@ -21,7 +21,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
-from etcdmaint.protection.brakes.flood import Source, source_of, with_deleted_sizes
+from etcdmaint.protection.brakes.flood import FloodOrigin, source_of, with_deleted_sizes
 from etcdmaint.protection.brakes.flood_watch import changes_by_prefix
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.sampling.live_sample import sample_live
@@ -52,12 +52,12 @@ def not_braked(why: str) -> BrakeOutcome:
 
 @dataclass(frozen=True, slots=True)
 class LateBrake:
-    """A brake to `set` right after NOSPACE is disarmed, which allows files of up to `limit` of the quota.
+    """A brake to `set` right after NOSPACE is disarmed, which allows files of up to `max_quota_share` of the quota.
 
     `set` raises nothing.
     """
 
-    limit: Fraction
+    max_quota_share: Fraction
     set: Callable[[], Awaitable[BrakeOutcome]]
 
 
@@ -123,7 +123,7 @@ def disarm_limit(
     return max(HEADROOM_LIMIT, Fraction(1000 * (quota - need) // quota, 1000))
 
 
-def latest_source(entries: Sequence[KeyValue], keyspace: Keyspace) -> Source | None:
+def latest_source(entries: Sequence[KeyValue], keyspace: Keyspace) -> FloodOrigin | None:
     """Name the resource whose new objects are most of these writes, after its deletions are subtracted."""
     written = sum(entry_file_bytes(entry) for entry in entries if entry.version)
     for each in changes_by_prefix(entries, keyspace).values():

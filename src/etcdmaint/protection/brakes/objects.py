@@ -47,17 +47,17 @@ _AFTER_RESCUE_SECONDS: Final = 15.0
 
 @dataclass(frozen=True, slots=True)
 class BrakePolicy:
-    """What the installed policy says. The operator may brake the `automatic` resources, for `seconds`."""
+    """What the installed policy says. The operator may brake the `automatic_resources` resources, for `automatic_brake_seconds`."""
 
     exempt_namespaces: frozenset[str] = frozenset()
-    automatic: frozenset[str] = frozenset()
-    seconds: int = 0
-    only: frozenset[str] = frozenset()
+    automatic_resources: frozenset[str] = frozenset()
+    automatic_brake_seconds: int = 0
+    limited_to_resources: frozenset[str] = frozenset()
     """The resources to which the policy is limited; empty if it covers all."""
 
     def covers(self, resource: str) -> bool:
         """Whether the policy sees the creations of a resource."""
-        return not self.only or resource in self.only
+        return not self.limited_to_resources or resource in self.limited_to_resources
 
     def exempts(self, scope: BrakeScope) -> bool:
         """Whether a brake of this scope would deny nothing."""
@@ -192,7 +192,7 @@ def leftover_brakes(
     The operator deletes its own while it has that right. If someone else deleted one, the operator would
     conclude that the brake was lifted.
     """
-    operator_deletes = bool(policy and policy.automatic)
+    operator_deletes = bool(policy and policy.automatic_resources)
     return [
         brake
         for brake in brakes

@@ -38,11 +38,11 @@ _REMEMBERED_SECONDS = 900.0
 _SMALLEST_REVISION = 100  # bytes of the file
 
 
-class Backends:
-    """The latest readings of one cluster. `write_rate` is in bytes of the file a second."""
+class BackendMetrics:
+    """The latest readings of one cluster. `written_bytes_per_second` is in bytes of the file a second."""
 
     def __init__(self, clock: Clock) -> None:
-        self.write_rate: float | None = None
+        self.written_bytes_per_second: float | None = None
         self._clock = clock
         self._readings: dict[int, tuple[float, MemberMetrics]] = {}
         self._due: dict[int, float] = {}
@@ -57,7 +57,7 @@ class Backends:
         self._written_after = -math.inf
 
     @property
-    def visible(self) -> bool:
+    def has_readings(self) -> bool:
         """Whether the /metrics of any member were read at the last attempt."""
         return bool(self._readings)
 
@@ -90,14 +90,14 @@ class Backends:
         """
         return combined_backup_state(map(self.backup, self._ever_read.intersection(member_ids)))
 
-    def may_be_read(self, member_id: int) -> bool:
+    def may_be_serving_backup(self, member_id: int) -> bool:
         """Whether a member's metrics would not rule out a backup, even if it had just committed."""
         metrics = self.metrics(member_id)
         return (
             metrics is not None and backup_state(metrics, after_commit=True) is not BackupState.NO
         )
 
-    def is_copying(self, member_id: int) -> bool:
+    def is_or_was_just_compacting(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""
         return self._copying[member_id] > 0
 
@@ -142,7 +142,9 @@ class Backends:
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
             previous_at, before = self._readings.pop(member_id, (-math.inf, MemberMetrics()))
             if metrics is None:
-                self.write_rate = self.write_rate if self._readings else None
+                self.written_bytes_per_second = (
+                    self.written_bytes_per_second if self._readings else None
+                )
                 continue
             self._readings[member_id] = now, metrics
             self._ever_read.add(member_id)
@@ -163,8 +165,8 @@ class Backends:
         if (compactions := (after.compactions or 0) - (before.compactions or 0)) > 0:
             took = (after.compaction_seconds or 0) - (before.compaction_seconds or 0)
             self._remember(took / compactions)
-        self.write_rate = None
+        self.written_bytes_per_second = None
         if seconds < _LONGEST_RATE_SPAN and after.put_bytes is not None:
             puts = max(1, (after.puts or 0) - (before.puts or 0))
             written = max(0, after.put_bytes - (before.put_bytes or 0))
-            self.write_rate = puts * file_bytes(written // puts) / seconds
+            self.written_bytes_per_second = puts * file_bytes(written // puts) / seconds

@@ -33,10 +33,10 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Compare, DeleteOp
 from etcdmaint.health.consistency import RECOUNT_AFTER_SECONDS, MembersDiffer, require_same_data
 
-COMPARISON = 1.0
+COMPARISON_TIMEOUT_SECONDS = 1.0
 """Seconds to compare the members' data. One that is being defragmented must not delay the round."""
 # Seconds.
-RETRY = 10.0
+RETRY_SECONDS = 10.0
 _RIGHTS_INTERVAL = 600.0
 
 
@@ -68,9 +68,9 @@ class EarlyCompactor:
         except (PermissionDenied, AuthenticationRequired):
             raise
         except EtcdError:
-            self._rights_at = self._clock.monotonic() + RETRY
+            self._rights_at = self._clock.monotonic() + RETRY_SECONDS
 
-    async def hold_round(
+    async def start_compaction(
         self,
         cluster: ClusterClient,
         member: MemberClient,
@@ -91,11 +91,13 @@ class EarlyCompactor:
         # A thorough comparison counts each member's keys, which delays writes. So it is not made every time.
         thorough = now - self._compared_at > RECOUNT_AFTER_SECONDS
         try:
-            await require_same_data(cluster, timeout=COMPARISON, skip=silent, thorough=thorough)
+            await require_same_data(
+                cluster, timeout=COMPARISON_TIMEOUT_SECONDS, skip=silent, thorough=thorough
+            )
             won = await run_early_round(member, revision, key_version, thorough, self._timeout)
         except (MembersDiffer, PermissionDenied) as error:
             self._refusal = error
-            self._retry_at = self._clock.monotonic() + RETRY
+            self._retry_at = self._clock.monotonic() + RETRY_SECONDS
             raise
         if won and thorough:
             self._compared_at = now

@@ -13,7 +13,7 @@ from etcdmaint.clock import Clock
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.run import EventRecorder, MemberTurn
 
-SHORT_TURN: Final = 5.0
+SHORT_TURN_SECONDS: Final = 5.0
 """Seconds for which a rescue still counts as active after it has asked a member to defragment.
 
 Routine work that has begun is not interrupted. If a short defragmentation let it all begin, the rest of the
@@ -35,7 +35,9 @@ class RescueActivity:
         """Whether the rescue is under way, and does more than wait for a member's defragmentation."""
         if not self._is_under_way:
             return False
-        return self._asked_at is None or self._clock.monotonic() - self._asked_at < SHORT_TURN
+        return (
+            self._asked_at is None or self._clock.monotonic() - self._asked_at < SHORT_TURN_SECONDS
+        )
 
     def begin(self) -> None:
         """Note that the first attempt of an outage begins."""
@@ -50,7 +52,7 @@ class RescueActivity:
         """Note that a member is asked to defragment."""
         self._asked_at = self._clock.monotonic()
 
-    def note_sweep(self, state: RunState) -> None:
+    def note_run_state(self, state: RunState) -> None:
         """Update the activity from the record of one of the rescue's runs."""
         if state.in_flight is None:
             self._asked_at = None

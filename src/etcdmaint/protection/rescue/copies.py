@@ -27,20 +27,22 @@ from etcdmaint.health.room.hosts import with_other_volume
 from etcdmaint.health.room.members import known_disks, read_members
 from etcdmaint.health.room.next_fill import FillingWrites, NextFill, overloads, smallest_quota
 from etcdmaint.protection.recent_writes import read_past_writes
-from etcdmaint.protection.rescue.live_data import LiveData
+from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from etcdmaint.protection.unknown_sizes import unknown_sizes
 
-Values = Callable[[], Awaitable[ValueSizes | None]]
+CountValues = Callable[[], Awaitable[ValueSizes | None]]
 """Returns the values that a compaction leaves, or None if they are not known."""
 
 
-async def why_disk_may_fill(target: Target, seen: ClusterStatus, *counts: Values) -> str:
+async def why_disk_may_fill(
+    target: Target, observation: ClusterStatus, *counts: CountValues
+) -> str:
     """Return why a compaction could fill a known volume, or "". Raises as the `counts` do.
 
     Until the values are counted, all bytes in use may be copied. Each of the `counts` is asked only if
     what is known by then does not fit. A sample would not do: it can miss the large values.
     """
-    room = CompactionSpace(nospace_armed=True, disks=known_disks(target, seen))
+    room = CompactionSpace(nospace_armed=True, disks=known_disks(target, observation))
     verdict = allowed_compaction(room)
     for count in counts:
         if not verdict.covers_all:
@@ -52,7 +54,7 @@ class RoundDiskCheck:
     """Checks the disks before a regular compaction of a full etcd. An unchanged store is counted once."""
 
     def __init__(self, clock: Clock, timeout: float) -> None:
-        self._live = LiveData(clock, timeout)
+        self._live = LiveDataMeter(clock, timeout)
         self._timeout = timeout
 
     async def require_room(
@@ -69,30 +71,30 @@ class RoundDiskCheck:
             raise RPCTimeout("etcd is full, and is not compacted: no member has told its size")
         target = with_other_volume(target, seen)
         if (unknown := unknown_sizes(target, seen)).volume:
-            raise NoDiskSpace(f"etcd is full, and is not compacted: {unknown.when_full}")
+            raise NoDiskSpace(f"etcd is full, and is not compacted: {unknown.advice_when_full}")
         count = partial(self._live.count_values, member, revision)
         if lacking := await why_disk_may_fill(target, seen, count):
             raise NoDiskSpace(f"etcd is full, and is not compacted: {lacking}")
         if unknown.memory and await _needs_size(member, target, seen, count):
-            raise NoDiskSpace(f"etcd is full, and is not compacted: {unknown.when_full}")
+            raise NoDiskSpace(f"etcd is full, and is not compacted: {unknown.advice_when_full}")
 
 
 async def _needs_size(
-    member: MemberClient, target: Target, seen: ClusterStatus, count: Values
+    member: MemberClient, target: Target, observation: ClusterStatus, count: CountValues
 ) -> bool:
     """Return whether only an unknown size could show that the members bear another fill.
 
     A policy's run would free the compacted etcd, and let in the writer that quota protection keeps out.
     The history does not show how fast that writer was, so this assumes the worst.
     """
-    sizes = sizes_for_fill(target, seen)
+    sizes = sizes_for_fill(target, observation)
     quota = smallest_quota(each.quota for each in sizes)
     in_use = max(each.db_size_in_use for each in sizes)
     past = await read_past_writes(member)
 
     def needs_size(live: int) -> bool:
-        writer = FillingWrites(past.entry(in_use, live, quota), rate=math.inf)
-        found = overloads(target, seen, quota, NextFill.after_rescue(quota, live), writer)
+        writer = FillingWrites(past.raft_entry_bytes(in_use, live, quota), rate=math.inf)
+        found = overloads(target, observation, quota, NextFill.after_rescue(quota, live), writer)
         return any(each.size_is_unknown for each in found)
 
     return needs_size(0) and needs_size((await count() or ValueSizes()).total_bytes)

@@ -1,4 +1,4 @@
-"""Estimates for `LiveData` how much of the counted data has been deleted since, without reading a value.
+"""Estimates for `LiveDataMeter` how much of the counted data has been deleted since, without reading a value.
 
 A full etcd accepts no puts, so the number of keys in a range can only fall.
 """

@@ -53,9 +53,9 @@ from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection.brakes.late_brake import LateBrake
 from etcdmaint.protection.incidents import RESCUED
 from etcdmaint.protection.reasons import NotProtected
-from etcdmaint.protection.rescue.live_data import LiveData, too_large
-from etcdmaint.protection.rescue.obstacles import LiveSize
-from etcdmaint.protection.rescue.rescue import Rescue, Rescued
+from etcdmaint.protection.rescue.live_data import LiveDataMeter, live_data_too_large
+from etcdmaint.protection.rescue.obstacles import MeasureLiveBytes
+from etcdmaint.protection.rescue.rescue import Rescue, RescueOutcome
 from etcdmaint.quantities import format_size
 
 _LONGEST_BACKOFF = 900.0
@@ -65,8 +65,10 @@ _OBSTACLE_INTERVAL = 3.0
 _LONGEST_COMPACTION = 3600.0
 """Seconds. Giving up earlier would only queue another walk of the keys behind this one."""
 
-_FindObstacle = Callable[[LiveSize], Awaitable[Condition | None]]
-_FindRemaining = Callable[[ClusterClient, MemberClient, LiveSize], Awaitable[Condition | None]]
+_FindObstacle = Callable[[MeasureLiveBytes], Awaitable[Condition | None]]
+_FindRemaining = Callable[
+    [ClusterClient, MemberClient, MeasureLiveBytes], Awaitable[Condition | None]
+]
 
 _NO_TICKETS = Condition(
     False,
@@ -95,7 +97,7 @@ class _Unreported:
     overdue: bool = False
 
 
-class Healer:
+class AutomaticRescuer:
     """Heals one cluster. Its methods raise EtcdmaintError, and can be called again.
 
     The protector repeats `prepare` while etcd accepts writes, and `heal` under NOSPACE. `_retry_at` is the
@@ -118,7 +120,7 @@ class Healer:
         self._on_wait = on_wait
         self._timeout = deps.timing.rpc_timeout
         self._tickets = TicketLock(deps.clock, deps.timing, automatic=True)
-        self._live = LiveData(deps.clock, self._timeout)
+        self._live = LiveDataMeter(deps.clock, self._timeout)
         self._presence = MemberPresence(deps.clock, deps.timing.absence_limit)
         self._failures = 0
         self._dropped_history_note = ""
@@ -130,7 +132,7 @@ class Healer:
         self._saw_outage = False
         self._unreported: _Unreported | None = None
 
-    def recheck(self) -> None:
+    def schedule_ticket_check(self) -> None:
         """Have `prepare` read the tickets again: a restore may have removed them."""
         self._refill_at = -math.inf
 
@@ -157,7 +159,7 @@ class Healer:
             self._retry_at = -math.inf
         if clock.monotonic() < self._refill_at:
             return None
-        self._live = LiveData(clock, self._timeout)
+        self._live = LiveDataMeter(clock, self._timeout)
         self._dropped_history_note = ""
         # Forget the members' past once none has come or gone for a long time. But not while NOSPACE was
         # disarmed without one (`disarmed_without`): it arms the alarm again when it is back.
@@ -222,7 +224,7 @@ class Healer:
             return f"{RESCUED}: dropped history up to revision {compacted}, disarmed NOSPACE."
         return f"{RESCUED}: disarmed NOSPACE." if self._saw_outage else ""
 
-    def unreported(self) -> str:
+    def take_unreported_action(self) -> str:
         """Return, once, the action of a rescue whose process has not released its ticket or reported it."""
         unreported = self._unreported
         if unreported is None or not unreported.overdue:
@@ -232,7 +234,7 @@ class Healer:
         return action and f"{action} The process that did this has not reported it."
 
     @property
-    def live(self) -> LiveData:
+    def live_data(self) -> LiveDataMeter:
         """What is known of the live data during this outage."""
         return self._live
 
@@ -287,9 +289,9 @@ class Healer:
         """Start a rescue, unless live data is too large, the back-off lasts, or there is an obstacle."""
         deps = self._deps
         # The share of the quota that a file may keep. A brake stops the writer, so it can allow more than 90 %.
-        share = brake.limit if brake else HEADROOM_LIMIT
-        if size := await self._live.too_large(member, sizes, tickets, share):
-            obstacle = too_large(size, sizes.quota or 0, leases=self._live.leases)
+        share = brake.max_quota_share if brake else HEADROOM_LIMIT
+        if size := await self._live.size_if_too_large(member, sizes, tickets, share):
+            obstacle = live_data_too_large(size, sizes.quota or 0, leases=self._live.leases)
             return replace(
                 obstacle, message=f"Not rescued: {obstacle.message}.{self._dropped_history_note}"
             )
@@ -344,16 +346,16 @@ class Healer:
             connect=self._connect,
             tickets=self._tickets,
             brake=brake,
-            check=partial(self._require_no_obstacle, find),
+            before_defrag=partial(self._require_no_obstacle, find),
             on_wait=self._on_wait,
         )
-        self._live.end_rest()
+        self._live.allow_recount()
         self._live.defragmented = False
         try:
             rescued = await rescue.carry_out(0.0)
         except EtcdError as error:
             # Once the alarm is gone, all clients retry at once, and etcd may be too busy to answer.
-            rescued = rescue.interrupted(error)
+            rescued = rescue.outcome_after_error(error)
             if not rescued.disarmed:
                 raise
         finally:
@@ -365,25 +367,27 @@ class Healer:
             self._retry_at = deps.clock.monotonic() + backoff
         self._live.defragmented = rescued.ending is RunOutcome.ALARM_LEFT and not rescued.disarmed
         # Another attempt would take a member down again, so none is made in this outage.
-        if rescue.harms:
+        if rescue.would_harm_a_member:
             self._retry_at = math.inf
         elif rescued.reason == ForeignDefragmentation.reason:
             self._retry_at += deps.timing.lock_margin
-        elif rescued.cut_off:
+        elif rescued.has_cut_off_member:
             why = f"Not rescued: {rescued.message}. {CUT_OFF_REMEDY}."
             return Condition(False, MemberUnreachable.reason, why)
         elif rescued.disarmed:
             self._failures = 0
             self._retry_at = -math.inf
             self._saw_outage = False
-            self._live = LiveData(deps.clock, self._timeout)
+            self._live = LiveDataMeter(deps.clock, self._timeout)
             self._dropped_history_note = ""
             return Condition(True, RESCUED, _describe_rescue(rescued))
         # No failure to report: NOSPACE is gone without us, another client is at work, or this process stops.
         if rescued.ending in (RunOutcome.DONE, RunOutcome.HELD, RunOutcome.STOPPED):
             return None
-        if rescued.ending is RunOutcome.UNSAFE and rescued.compacted:
-            self._dropped_history_note = f" History was dropped up to revision {rescued.compacted}."
+        if rescued.ending is RunOutcome.UNSAFE and rescued.compacted_revision:
+            self._dropped_history_note = (
+                f" History was dropped up to revision {rescued.compacted_revision}."
+            )
         return Condition(
             False, rescued.reason, f"Not rescued: {rescued.message}.{self._dropped_history_note}"
         )
@@ -397,13 +401,17 @@ class Healer:
         await self._deps.clock.sleep(seconds)
 
 
-def _describe_rescue(rescued: Rescued) -> str:
+def _describe_rescue(rescued: RescueOutcome) -> str:
     """Return the sentences that say what a successful rescue has done."""
-    steps = [f"dropped history up to revision {rescued.compacted}"] if rescued.compacted else []
-    if members := sum(run.state.defragmented for run in rescued.sweeps):
-        reclaimed = format_size(sum(run.state.reclaimed_bytes for run in rescued.sweeps))
+    steps = (
+        [f"dropped history up to revision {rescued.compacted_revision}"]
+        if rescued.compacted_revision
+        else []
+    )
+    if members := sum(run.state.defragmented for run in rescued.runs):
+        reclaimed = format_size(sum(run.state.reclaimed_bytes for run in rescued.runs))
         steps.append(f"defragmented {members} member{'s' * (members > 1)} ({reclaimed} reclaimed)")
-    left_out = (f"{note}." for note in rescued.left_out)
+    left_out = (f"{note}." for note in rescued.notes_on_down_members)
     done = f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}."
-    braked = rescued.braked.message if rescued.braked else ""
+    braked = rescued.brake_outcome.message if rescued.brake_outcome else ""
     return " ".join(filter(None, (done, *left_out, braked)))

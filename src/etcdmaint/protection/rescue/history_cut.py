@@ -57,7 +57,7 @@ class ProgressReporter(Protocol):
 class RescueCompaction:
     """The compaction of one rescue: call `announce`, then `compact` until every voter has done it.
 
-    `revision` is 0 until the members are asked to compact. `done` has the IDs of those that have finished.
+    `revision` is 0 until the members are asked to compact. `compacted_member_ids` has the IDs of those that have finished.
     """
 
     def __init__(
@@ -68,7 +68,7 @@ class RescueCompaction:
         tickets: TicketLock,
     ) -> None:
         self.revision = 0
-        self.done: set[int] = set()
+        self.compacted_member_ids: set[int] = set()
         self._deps = deps
         self._history = history
         self._reporter = reporter
@@ -77,8 +77,8 @@ class RescueCompaction:
         self._head = 0
         self._was_compacted = False
 
-    async def announce(self, client: MemberClient, keep: float) -> None:
-        """Choose the newest revision, once, and give its readers `keep` seconds."""
+    async def announce(self, client: MemberClient, grace_seconds: float) -> None:
+        """Choose the newest revision, once, and give its readers `grace_seconds` seconds."""
         if self._head:
             return
         head = (await client.range(b"\0", timeout=self._timeout)).header.revision
@@ -86,10 +86,12 @@ class RescueCompaction:
         if self._was_compacted:
             # It is asked for again: the members may still be freeing its pages.
             self._reporter.say(f"history is compacted to revision {head} already")
-        elif keep:
+        elif grace_seconds:
             what = f"history up to revision {head}"
-            self._reporter.say(f"{what} will be dropped in {format_duration(keep)}")
-            await self.keeping_ticket(client, self._reporter.count_down(keep, f"{what} is dropped"))
+            self._reporter.say(f"{what} will be dropped in {format_duration(grace_seconds)}")
+            await self.run_while_renewing_ticket(
+                client, self._reporter.count_down(grace_seconds, f"{what} is dropped")
+            )
         self._head = head
 
     async def compact(self, connection: ClusterConnection, counted_at: float) -> None:
@@ -99,7 +101,11 @@ class RescueCompaction:
         """
         client = connection.client()
         cluster = connection.cluster
-        voters = {m.id for m in cluster.members if not m.is_learner} - connection.down - self.done
+        voters = (
+            {m.id for m in cluster.members if not m.is_learner}
+            - connection.down
+            - self.compacted_member_ids
+        )
         if not voters:
             return
         clients = [cluster.client(each) for each in sorted(voters)]
@@ -123,10 +129,10 @@ class RescueCompaction:
         # A full etcd 3.4 counts the pages that a compaction has freed only during the next one, or the
         # one after it if its last read was still open.
         for revision in range(max(1, head - 2) if version and version < (3, 5) else head, head + 1):
-            await self.keeping_ticket(client, self._history.compact(clients, revision))
-        self.done |= voters
+            await self.run_while_renewing_ticket(client, self._history.compact(clients, revision))
+        self.compacted_member_ids |= voters
 
-    async def keeping_ticket(self, client: MemberClient, work: Awaitable[None]) -> None:
+    async def run_while_renewing_ticket(self, client: MemberClient, work: Awaitable[None]) -> None:
         """Await `work`, and renew the ticket so that no other client takes over. Raises LockLost.
 
         An automatic rescue that is asked to stop raises RunOver, and leaves the rest to another.

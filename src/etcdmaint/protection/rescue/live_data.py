@@ -46,7 +46,9 @@ _PACKED = 0.98
 """At least this share of a file is in use after its defragmentation."""
 
 
-def too_large(size: int, quota: int, *, leases: int = 0, sampled: bool = False) -> Condition:
+def live_data_too_large(
+    size: int, quota: int, *, leases: int = 0, sampled: bool = False
+) -> Condition:
     """Return the obstacle that `size` bytes of live data and `leases` are to a rescue.
 
     A size that is `sampled` is no reason to delete anything.
@@ -68,11 +70,11 @@ def too_large(size: int, quota: int, *, leases: int = 0, sampled: bool = False) 
     )
 
 
-class LiveData:
+class LiveDataMeter:
     """Measures the live data of a cluster during one period of NOSPACE.
 
     `estimate` takes a quick sample, and `measure` counts. After a count, `_deletions` estimates which share of
-    it was deleted since, so that `_remaining` needs no new one. `too_large` returns 0 until `_overhead` is
+    it was deleted since, so that `_remaining` needs no new one. `size_if_too_large` returns 0 until `_overhead` is
     learned from a file that a rescue has left. The healer sets `defragmented` if its rescue left NOSPACE armed.
     """
 
@@ -94,18 +96,18 @@ class LiveData:
         self._values: ValueSizes | None = None
         self._rest_until = self._check_at = -math.inf
 
-    async def too_large(
+    async def size_if_too_large(
         self,
         member: MemberClient,
         sizes: MemberSizes,
         tickets: Tickets,
-        share: Fraction,
+        max_quota_share: Fraction,
     ) -> int:
         """Return the size that a rescue would leave if it is known to exceed a share of the quota, else 0.
 
         Raises EtcdError.
         """
-        limit = share * (sizes.quota or math.inf)
+        limit = max_quota_share * (sizes.quota or math.inf)
         if sizes.db_size <= limit:
             return 0
         # The tickets have changed, so a rescue may have ended, and left a file to learn from.
@@ -160,7 +162,7 @@ class LiveData:
             await self.count_values(member)
         return await self._remaining(member)
 
-    def end_rest(self) -> None:
+    def allow_recount(self) -> None:
         """Have the next `measure` read every value, if the store has changed."""
         self._rest_until = -math.inf
 
@@ -173,7 +175,7 @@ class LiveData:
                 self._deleted, max_deleted = await self._deletions.shares(member)
                 self._checked_revision = revision
                 if max_deleted - self._deleted > _OUTDATED_BY:
-                    self.end_rest()
+                    self.allow_recount()
             # A lease without keys goes without a new revision.
             self.leases = await count_leases(member, self._timeout)
             self._check_at = self._after_rest(began)

@@ -1,13 +1,13 @@
 """Finds what would keep an automatic rescue from healing a cluster. The protector asks three times.
 
-- `ahead`, before an outage: an obstacle makes the condition Protected false.
+- `find_before_outage`, before an outage: an obstacle makes the condition Protected false.
 - `now`, under NOSPACE: an obstacle prevents the compaction.
-- `remaining`, after the compaction: an obstacle prevents the defragmentation.
+- `find_before_defrag`, after the compaction: an obstacle prevents the defragmentation.
 
 Each judges the members as they would be after a compaction. A *turn* is one member's defragmentation.
 
 A turn's *budget* is the time that liveness probes or `maxTurn` allow it. Protection is *on hold* while the raft
-log guard (`fuse`) lets etcd fill, because more writes could exhaust a member's disk or memory.
+log guard (`log_guard`) lets etcd fill, because more writes could exhaust a member's disk or memory.
 
 A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE. An *early
 compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
@@ -50,12 +50,12 @@ from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection.raft_log_guard import RaftLogGuard
 from etcdmaint.protection.reasons import NotProtected
-from etcdmaint.protection.rescue.copies import Values, why_disk_may_fill
-from etcdmaint.protection.rescue.live_data import too_large
-from etcdmaint.protection.sampler import Sampler
+from etcdmaint.protection.rescue.copies import CountValues, why_disk_may_fill
+from etcdmaint.protection.rescue.live_data import live_data_too_large
+from etcdmaint.protection.sampler import ClusterSampler
 from etcdmaint.protection.unknown_sizes import unknown_sizes
 
-LiveSize = Callable[[], Awaitable[int]]
+MeasureLiveBytes = Callable[[], Awaitable[int]]
 """Returns the size of a file with only the live data, or 0 if it is not known."""
 
 # Seconds for which liveness probes, past turns and metrics are used again; fewer with an obstacle or an alarm.
@@ -78,31 +78,37 @@ class _Limits:
     metrics: MemberMetrics | None = None
 
 
-class Obstacles:
+class RescueObstacles:
     """Judges the cluster that the sampler has seen. Its methods raise EtcdError.
 
-    `now` first requires a known volume, and then asks the raft log guard, which may record a hold in etcd.
+    `find_before_compaction` first requires a known volume, and then asks the raft log guard, which may record a hold in etcd.
     Obstacles that do not depend on sizes come next, and last those of each member's size. `_blocked` says that
     the last check of sizes found one, and makes the cached `_limits` expire sooner.
     """
 
-    def __init__(self, deps: RunDependencies, sampler: Sampler, fuse: RaftLogGuard) -> None:
+    def __init__(
+        self, deps: RunDependencies, sampler: ClusterSampler, log_guard: RaftLogGuard
+    ) -> None:
         self._deps = deps
-        self._fuse = fuse
+        self._log_guard = log_guard
         self._sampler = sampler
         self._limits: dict[int, _Limits] = {}
         self._read_for: tuple[Target, frozenset[AlarmKind]] | None = None
         self._read_at = -math.inf
         self._blocked = False
 
-    async def ahead(
-        self, cluster: ClusterClient, member: MemberClient, target: Target, estimate: LiveSize
+    async def find_before_outage(
+        self,
+        cluster: ClusterClient,
+        member: MemberClient,
+        target: Target,
+        estimate: MeasureLiveBytes,
     ) -> Condition | None:
         """Return why a rescue could not heal the cluster if it were full now, or None.
 
         The status is None if that depends on the live data, and there is no estimate.
         """
-        if down := self._sampler.down:
+        if down := self._sampler.down_voters:
             why = f"A rescue would wait for the members that do not answer: {', '.join(down)}."
             return Condition(False, MemberUnreachable.reason, why)
         observation = self._sampler.observation
@@ -121,26 +127,28 @@ class Obstacles:
             return Condition(None, "LiveDataUnknown", why)
         return obstacle and replace(obstacle, message=f"A rescue cannot help: {obstacle.message}.")
 
-    async def now(
+    async def find_before_compaction(
         self,
         cluster: ClusterClient,
         member: MemberClient,
         target: Target,
-        *live: LiveSize,
-        share: Fraction,
-        counts: Sequence[Values],
+        *live: MeasureLiveBytes,
+        max_quota_share: Fraction,
+        counts: Sequence[CountValues],
     ) -> Condition | None:
         """Under NOSPACE: return why a rescue cannot heal the cluster, or None.
 
         `live` return the size of the live data, each better than the one before and at a higher cost.
         The next is asked only to confirm an obstacle.
-        `share`: how much of the quota the live data may take.
+        `max_quota_share`: how much of the quota the live data may take.
         `counts`: as for `why_disk_may_fill`. Without any, only the room for the defragmentation is checked.
         """
         if (unknown := unknown_sizes(target, self._sampler.observation)).volume:
-            return Condition(False, NotProtected.SIZE_UNKNOWN, f"Not rescued: {unknown.when_full}.")
+            return Condition(
+                False, NotProtected.SIZE_UNKNOWN, f"Not rescued: {unknown.advice_when_full}."
+            )
         timeout = self._deps.timing.rpc_timeout
-        obstacle = await self._fuse.check_when_full(
+        obstacle = await self._log_guard.check_when_full(
             cluster,
             member,
             target,
@@ -151,23 +159,23 @@ class Obstacles:
         # If no member is full, the alarm only has to be disarmed.
         if obstacle is None and (full := self._full_members):
             obstacle = self._cluster_obstacle(target, full) or await self._rescue_obstacle(
-                cluster, member, target, live, share, counts
+                cluster, member, target, live, max_quota_share, counts
             )
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
 
-    async def remaining(
+    async def find_before_defrag(
         self,
         target: Target,
-        share: Fraction,
+        max_quota_share: Fraction,
         cluster: ClusterClient,
         member: MemberClient,
-        measure: LiveSize,
+        measure: MeasureLiveBytes,
     ) -> Condition | None:
         """During a rescue: sample the members again, and return why defragmenting them cannot help, or None."""
         await self._sampler.sample(cluster, target, everyone=True)
-        target = self._sampler.believed(target)
+        target = self._sampler.without_disproved_settings(target)
         return await self._size_obstacle(
-            cluster, member, target, self._full_members, [measure], share
+            cluster, member, target, self._full_members, [measure], max_quota_share
         )
 
     @property
@@ -181,9 +189,9 @@ class Obstacles:
         cluster: ClusterClient,
         member: MemberClient,
         target: Target,
-        live: Sequence[LiveSize],
-        share: Fraction,
-        counts: Sequence[Values],
+        live: Sequence[MeasureLiveBytes],
+        max_quota_share: Fraction,
+        counts: Sequence[CountValues],
     ) -> Condition | None:
         """Return an obstacle to the compaction or to the defragmentation. Each must fit the disk by itself."""
         await self._read_limits(cluster, member, target, self._full_members)
@@ -192,7 +200,7 @@ class Obstacles:
         if await why_disk_may_fill(target, observation):
             live = live[-1:]  # the values have to be counted anyway
         if obstacle := await self._size_obstacle(
-            cluster, member, target, self._full_members, live, share
+            cluster, member, target, self._full_members, live, max_quota_share
         ):
             return obstacle
         lacking = await why_disk_may_fill(target, observation, *counts) if counts else ""
@@ -229,8 +237,8 @@ class Obstacles:
         member: MemberClient,
         target: Target,
         members: Sequence[Member],
-        live: Sequence[LiveSize],
-        share: Fraction = HEADROOM_LIMIT,
+        live: Sequence[MeasureLiveBytes],
+        max_quota_share: Fraction = HEADROOM_LIMIT,
     ) -> Condition | None:
         """Return an obstacle that remains after a compaction.
 
@@ -240,7 +248,9 @@ class Obstacles:
         await self._read_limits(cluster, member, target, members)
 
         def first_obstacle(size: float) -> Condition | None:
-            obstacles = (self._member_obstacle(target, each, size, share) for each in members)
+            obstacles = (
+                self._member_obstacle(target, each, size, max_quota_share) for each in members
+            )
             return next(filter(None, obstacles), None)
 
         obstacle = first_obstacle(math.inf)
@@ -251,11 +261,11 @@ class Obstacles:
         return obstacle
 
     def _member_obstacle(
-        self, target: Target, member: Member, live: float, share: Fraction
+        self, target: Target, member: Member, live: float, max_quota_share: Fraction
     ) -> Condition | None:
         """Return why a full member with `live` bytes of live data could not be healed, or None.
 
-        The data may exceed `share` of the quota, its copy may not fit on the disk, or its turn may take too
+        The data may exceed `max_quota_share` of the quota, its copy may not fit on the disk, or its turn may take too
         long.
         """
         sizes = self._sampler.sizes[member.id]
@@ -264,8 +274,8 @@ class Obstacles:
         in_use = int(min(sizes.db_size_in_use, live))
         # Under NOSPACE, a close case is worth an attempt. Before, it must not be reported as protected.
         tolerance = _UNCERTAINTY if self._sampler.alarms else 1.0
-        if quota and in_use > tolerance * share * quota:
-            return too_large(in_use, quota, sampled=not self._sampler.alarms)
+        if quota and in_use > tolerance * max_quota_share * quota:
+            return live_data_too_large(in_use, quota, sampled=not self._sampler.alarms)
         status = self._sampler.observation.status(member.id)
         full = MemberSizes(max(sizes.db_size, quota), in_use, quota)
         if lacking := why_copy_does_not_fit(target, status, limits.metrics, full, urgent=True):

@@ -10,8 +10,8 @@ rescue may need several. *Tickets* are keys that were written in advance, and se
 refuses writes. A *brake* stops the client that has filled etcd from creating more objects.
 
 A liveness probe can restart the members of a full etcd at any time. `MemberPresence` remembers which have answered,
-gone or come back. Once history is compacted, `RescueCompaction` (`_cut`) remembers to which `revision`, and
-which members are `done`.
+gone or come back. Once history is compacted, `RescueCompaction` (`_compaction`) remembers to which `revision`, and
+which members are `compacted_member_ids`.
 """
 
 from __future__ import annotations
@@ -84,31 +84,31 @@ _T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
-class Findings:
+class RescuePreview:
     """What `Rescue.look` has found, before anything is changed.
 
-    - `rows`: the members, as a dry run sees them. `full`: those whose NOSPACE alarm is armed.
-    - `holder`: who has the cluster's lock, which is to be broken.
-    - `head`: the newest revision. History is compacted to `compacted`.
+    - `rows`: the members, as a dry run sees them. `members_with_nospace`: those whose NOSPACE alarm is armed.
+    - `lock_holder`: who has the cluster's lock, which is to be broken.
+    - `head_revision`: the newest revision. History is compacted to `compacted_revision`.
     - `live_keys`: the keys, which keep their newest revision; 0 if not counted.
-    - `untold`: the other compactors do not know of `compacted`, the last step of an earlier rescue.
+    - `is_compaction_unpublished`: the other compactors do not know of `compacted_revision`, the last step of an earlier rescue.
     - `unsafe_versions`: the members' releases that may not be defragmented.
-    - `lockable`: there are enough tickets. `left_to_a_person`: quota protection leaves etcd full on
+    - `has_enough_tickets`: there are enough tickets. `is_protection_on_hold`: quota protection leaves etcd full on
       purpose, because more writes could make a member's raft log exhaust its disk or memory.
-    - `warnings`: what the defragmentations would note, if the rescue `warns`.
+    - `warnings`: what the defragmentations would note, if the rescue `collects_warnings`.
     """
 
     rows: tuple[MemberRow, ...] = ()
-    full: tuple[str, ...] = ()
-    holder: str = ""
-    head: int = 0
-    compacted: int = 0
+    members_with_nospace: tuple[str, ...] = ()
+    lock_holder: str = ""
+    head_revision: int = 0
+    compacted_revision: int = 0
     live_keys: int = 0
-    untold: bool = False
+    is_compaction_unpublished: bool = False
     unsafe_versions: tuple[str, ...] = ()
-    lockable: bool = False
+    has_enough_tickets: bool = False
     warnings: tuple[str, ...] = ()
-    left_to_a_person: bool = False
+    is_protection_on_hold: bool = False
 
     def drops_history(self, limit: Fraction = HEADROOM_LIMIT) -> bool:
         """Whether the rescue of this full etcd has to compact, if files may take `limit` of their quota."""
@@ -118,48 +118,48 @@ class Findings:
 
 
 @dataclass(frozen=True, slots=True)
-class Rescued:
-    """How a rescue ended. `sweeps` are its runs in order. `compacted` is 0 if no history was dropped."""
+class RescueOutcome:
+    """How a rescue ended. `runs` are its runs in order. `compacted_revision` is 0 if no history was dropped."""
 
     ending: RunOutcome
     reason: str
     message: str
-    sweeps: tuple[RunResult, ...] = ()
-    compacted: int = 0
+    runs: tuple[RunResult, ...] = ()
+    compacted_revision: int = 0
     unsafe_versions: tuple[str, ...] = ()
-    braked: BrakeOutcome | None = None
+    brake_outcome: BrakeOutcome | None = None
     """What became of the brake, if one was to be set."""
 
     @property
     def disarmed(self) -> bool:
         """Whether this rescue disarmed the alarm. A fast writer may have raised it again since."""
-        return _disarmed(self.sweeps)
+        return _disarmed(self.runs)
 
     @property
     def brake_failed(self) -> bool:
         """Whether a brake was to be set, and is not in force."""
-        return self.braked is not None and not self.braked.is_in_force
+        return self.brake_outcome is not None and not self.brake_outcome.is_in_force
 
     @property
-    def left_out(self) -> list[str]:
+    def notes_on_down_members(self) -> list[str]:
         """The notes of the last run on members that were down."""
-        return _left_out(self.sweeps)
+        return _left_out(self.runs)
 
     @property
-    def cut_off(self) -> bool:
+    def has_cut_off_member(self) -> bool:
         """Whether the last run found a member that cannot be reached, and arms NOSPACE again."""
-        return bool(_last_notes(self.sweeps, NoteReason.MEMBER_CUT_OFF))
+        return bool(_last_notes(self.runs, NoteReason.MEMBER_CUT_OFF))
 
 
 @dataclass(slots=True)
 class Rescue:
-    """One rescue: call `look`, ask the person, then call `carry_out`. Quota protection calls only the last.
+    """One rescue: call `preview`, ask the person, then call `carry_out`. Quota protection calls only the last.
 
-    `carry_out` repeats *attempts* (`_heal`), each of which may start several runs. `_runs`, `_cut` and
+    `carry_out` repeats *attempts* (`_heal`), each of which may start several runs. `_runs`, `_compaction` and
     `_finished` last across attempts, so that a later one skips what is done. `history` reads, compacts and
     publishes revisions, and `reporter` prints or logs the progress.
 
-    `look` here is the read-only check. `deps.environment.look` reads the cluster's current settings.
+    `preview` here is the read-only check. `deps.environment.look` reads the cluster's current settings.
     """
 
     deps: RunDependencies
@@ -171,12 +171,12 @@ class Rescue:
     connect: Connect = ClusterClient.connect
     tickets: TicketLock | None = None
     """The first run takes a ticket, which is held until the rescue ends."""
-    warns: bool = False
-    """Whether `look` takes another dry run, for the warnings that a person needs before the question."""
+    collects_warnings: bool = False
+    """Whether `preview` takes another dry run, for the warnings that a person needs before the question."""
     brake: LateBrake | None = None
     """It is set as soon as NOSPACE is disarmed. As it stops the writer, etcd needs less free space then: files
     may take `brake.limit` of the quota, which can be more than the usual 90 %."""
-    check: Callable[[ClusterClient, MemberClient, int], Awaitable[None]] | None = None
+    before_defrag: Callable[[ClusterClient, MemberClient, int], Awaitable[None]] | None = None
     """It gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
     on_wait: Callable[[], None] = lambda: None
     """It is called before the rescue waits for members that come and go."""
@@ -188,12 +188,12 @@ class Rescue:
     _runs: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
     _presence: MemberPresence = field(init=False)
-    _cut: RescueCompaction = field(init=False)
+    _compaction: RescueCompaction = field(init=False)
     _finished: set[int] = field(default_factory=set, init=False)
     """The members that were defragmented, or did not need it, since history was dropped."""
 
     def __post_init__(self) -> None:
-        self._cut = RescueCompaction(self.deps, self.history, self.reporter, self._tickets)
+        self._compaction = RescueCompaction(self.deps, self.history, self.reporter, self._tickets)
 
     @property
     def _tickets(self) -> TicketLock:
@@ -202,7 +202,7 @@ class Rescue:
 
     @property
     def statuses(self) -> tuple[MemberStatus, ...]:
-        """The last status of each member that has answered since `look` or `carry_out` began."""
+        """The last status of each member that has answered since `preview` or `carry_out` began."""
         return tuple(self._presence.last_statuses.values())
 
     @property
@@ -210,7 +210,7 @@ class Rescue:
         """For how long its runs were seen to block members, also if `carry_out` has raised."""
         return sum(run.state.blocked_seconds or 0.0 for run in self._runs)
 
-    async def look(self) -> Findings:
+    async def preview(self) -> RescuePreview:
         """Return the state of the cluster and its alarms, and a dry run's rows. Change nothing.
 
         Raises RunOver if the rescue may not begin, and EtcdError if no member can be asked.
@@ -224,7 +224,7 @@ class Rescue:
                 partial(self._look, connection), connection
             )
 
-    async def _look(self, connection: ClusterConnection) -> Findings:
+    async def _look(self, connection: ClusterConnection) -> RescuePreview:
         rows = await self._dry_run(defragment=False)
         await connection.connect(await self.deps.environment.look())
         full = await self._members_with_nospace(connection)
@@ -244,18 +244,18 @@ class Rescue:
         # Millions of keys take long to count, and only the plan shows their number.
         with suppress(RPCTimeout):
             keys = await client.range(b"\0", b"\0", count_only=True, timeout=timeout)
-        return Findings(
+        return RescuePreview(
             rows=rows,
-            full=full,
-            holder=holder,
-            head=keys.header.revision,
-            compacted=compacted,
+            members_with_nospace=full,
+            lock_holder=holder,
+            head_revision=keys.header.revision,
+            compacted_revision=compacted,
             live_keys=keys.count,
-            untold=not await self.history.is_told(client, compacted),
+            is_compaction_unpublished=not await self.history.is_told(client, compacted),
             unsafe_versions=tuple(self._unsafe),
-            left_to_a_person=bool(full) and tickets.hold_is_recorded,
-            lockable=self._tickets.has_enough_tickets(tickets),
-            warnings=await self._warnings() if is_due and self.warns else (),
+            is_protection_on_hold=bool(full) and tickets.hold_is_recorded,
+            has_enough_tickets=self._tickets.has_enough_tickets(tickets),
+            warnings=await self._warnings() if is_due and self.collects_warnings else (),
         )
 
     async def _require_defragmentation(
@@ -298,8 +298,8 @@ class Rescue:
             notes = [note for note in notes if note.topic != lack_of_room]
         return tuple(note.text for note in notes)
 
-    async def carry_out(self, keep: float) -> Rescued:
-        """Run the rescue, and return how it ended. It waits `keep` seconds before it drops history.
+    async def carry_out(self, grace_seconds: float) -> RescueOutcome:
+        """Run the rescue, and return how it ended. It waits `grace_seconds` seconds before it drops history.
 
         Raises EtcdError where a step failed: what was done before stands, and it can be run again.
         """
@@ -311,7 +311,7 @@ class Rescue:
         ) as connection:
             try:
                 await connection.connect(await self.deps.environment.look())
-                return await self._heal_and_release(connection, keep)
+                return await self._heal_and_release(connection, grace_seconds)
             except RunOver as stopped:
                 return self._ended(stopped.ending, stopped.reason, str(stopped))
             except MembersDiffer as error:
@@ -319,15 +319,17 @@ class Rescue:
             except LockLost as lost:
                 return self._ended(RunOutcome.HELD, lost.reason, str(lost))
 
-    def interrupted(self, error: EtcdError) -> Rescued:
+    def outcome_after_error(self, error: EtcdError) -> RescueOutcome:
         """Return what was done before `carry_out` raised this error."""
         return self._ended(RunOutcome.FAILED, error.reason, str(error))
 
-    async def _heal_and_release(self, connection: ClusterConnection, keep: float) -> Rescued:
+    async def _heal_and_release(
+        self, connection: ClusterConnection, grace_seconds: float
+    ) -> RescueOutcome:
         """Run the attempts, and then release the ticket. After a cancellation, let it run out instead."""
         try:
             return await self._retry_while_members_change(
-                partial(self._heal, connection, keep), connection
+                partial(self._heal, connection, grace_seconds), connection
             )
         except BaseException as error:
             if not isinstance(error, EtcdmaintError):
@@ -357,7 +359,7 @@ class Rescue:
         wait_for_unseen = min(timing.absence_limit, self.deps.request.wait_limit_seconds or 0.0)
         while True:
             began = clock.monotonic()
-            progress = len(self._cut.done) + len(self._finished)
+            progress = len(self._compaction.compacted_member_ids) + len(self._finished)
             try:
                 return await attempt()
             except (RunOver, EtcdError) as failure:
@@ -372,14 +374,14 @@ class Rescue:
                 )
                 # Give up if waiting cannot help, or another attempt would take a member down. Also if there is
                 # no outage to end: no member reports NOSPACE, and this rescue has not disarmed it.
-                if is_lasting or self.harms or not (full or _disarmed(self._runs)):
+                if is_lasting or self.would_harm_a_member or not (full or _disarmed(self._runs)):
                     raise
                 silent: dict[int, EtcdError] = {}
                 with suppress(EtcdError):
                     await connection.connect(await self.deps.environment.look())
                     silent = await self._ask_members(connection)
                 now = clock.monotonic()
-                if len(self._cut.done) + len(self._finished) > progress:
+                if len(self._compaction.compacted_member_ids) + len(self._finished) > progress:
                     advanced_at = now
                 # Retry only if a member has recently gone or come back, or one that never answered may still
                 # come.
@@ -417,7 +419,7 @@ class Rescue:
             )
 
     @property
-    def harms(self) -> bool:
+    def would_harm_a_member(self) -> bool:
         """Whether a member has failed in a way that another attempt would repeat, and that takes it down.
 
         That is if its defragmentation (its *turn*) is what restarts it, or has filled its disk.
@@ -435,7 +437,7 @@ class Rescue:
             self._runs
         )
 
-    async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
+    async def _heal(self, connection: ClusterConnection, grace_seconds: float) -> RescueOutcome:
         """Make one attempt, skipping what earlier attempts have done.
 
         1. Try to disarm NOSPACE without dropping history, by defragmenting alone or at once.
@@ -445,10 +447,10 @@ class Rescue:
         A result that is returned is final. After a RunOver or an EtcdError, another attempt may follow.
         """
         if self.without_alarm:
-            if not self._cut.revision:
+            if not self._compaction.revision:
                 is_full = bool(await self._members_with_nospace(connection))
                 await self._require_defragmentation(connection, is_full=is_full)
-        elif not self._cut.revision and await self._is_full(connection):
+        elif not self._compaction.revision and await self._is_full(connection):
             if await self._plan_without_compaction(connection):
                 await self._check(connection)
                 await self._run_and_record("defragmenting the members that have enough free space")
@@ -460,7 +462,7 @@ class Rescue:
         is_due = await self._is_full(connection) or (
             self.without_alarm and not _allowed_writes(self._runs)
         )
-        if is_due and await self._drop_history(connection, keep):
+        if is_due and await self._drop_history(connection, grace_seconds):
             # A member runs an etcd release that can lose data in a defragmentation.
             if self._unsafe:
                 defects = "; ".join(self._unsafe.values())
@@ -499,7 +501,7 @@ class Rescue:
         """Defragment the members that have compacted and are not finished, and try to disarm NOSPACE."""
         present = {member.id for member in connection.cluster.members} - connection.down
         rule = self._rule_after_compaction()
-        due = present & self._cut.done - self._finished
+        due = present & self._compaction.compacted_member_ids - self._finished
         # Only absent members are left, and one of them is expected back.
         if not due and any(
             map(self._presence.status_if_expected_back, connection.down - self._finished)
@@ -529,11 +531,15 @@ class Rescue:
                     self._finished.add(row.member_id)
 
     async def _check(self, connection: ClusterConnection) -> None:
-        """Call `check`, if there is one, and renew the ticket meanwhile."""
-        if self.check is not None:
+        """Call `before_defrag`, if there is one, and renew the ticket meanwhile."""
+        if self.before_defrag is not None:
             client = connection.client()
-            work = self.check(connection.cluster, client, self._cut.revision)
-            await (self._cut.keeping_ticket(client, work) if self._tickets.held else work)
+            work = self.before_defrag(connection.cluster, client, self._compaction.revision)
+            await (
+                self._compaction.run_while_renewing_ticket(client, work)
+                if self._tickets.held
+                else work
+            )
 
     @property
     def _max_usage(self) -> Fraction:
@@ -586,17 +592,17 @@ class Rescue:
             )
         return DefragRule(all=True)
 
-    async def _drop_history(self, connection: ClusterConnection, keep: float) -> bool:
+    async def _drop_history(self, connection: ClusterConnection, grace_seconds: float) -> bool:
         """Wait, and compact every member to the revision from before; False if that is not needed any more."""
-        await self._cut.announce(connection.client(), keep)
-        may_be_needless = keep and not (self._cut.revision or self.without_alarm)
+        await self._compaction.announce(connection.client(), grace_seconds)
+        may_be_needless = grace_seconds and not (self._compaction.revision or self.without_alarm)
         if may_be_needless and not await self._members_with_nospace(connection):
             self.reporter.say("another client has disarmed NOSPACE: no history is dropped")
             return False
-        if self.before_compaction and not self._cut.revision:
+        if self.before_compaction and not self._compaction.revision:
             check = self.before_compaction(connection.cluster)
-            await self._cut.keeping_ticket(connection.client(), check)
-        await self._cut.compact(connection, self._presence.data_compared_at)
+            await self._compaction.run_while_renewing_ticket(connection.client(), check)
+        await self._compaction.compact(connection, self._presence.data_compared_at)
         return True
 
     async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
@@ -672,13 +678,13 @@ class Rescue:
             else ""
         )
 
-    def _ended(self, ending: RunOutcome, reason: str, message: str) -> Rescued:
-        return Rescued(
+    def _ended(self, ending: RunOutcome, reason: str, message: str) -> RescueOutcome:
+        return RescueOutcome(
             ending,
             reason,
             message,
             tuple(self._runs),
-            self._cut.revision if self._cut.done else 0,
+            self._compaction.revision if self._compaction.compacted_member_ids else 0,
             tuple(self._unsafe),
             self._braked,
         )
@@ -689,26 +695,26 @@ def usage_limit(brake: LateBrake | None, *, without_alarm: bool) -> Fraction:
     # etcd may have taken writes with a file just below the quota. The rescue must not leave it refusing them.
     if without_alarm:
         return Fraction(1)
-    return brake.limit if brake else HEADROOM_LIMIT
+    return brake.max_quota_share if brake else HEADROOM_LIMIT
 
 
-def _disarmed(sweeps: Sequence[RunResult]) -> bool:
-    return any(run.state.note_texts_for(NoteReason.ALARM_DISARMED) for run in sweeps)
+def _disarmed(runs: Sequence[RunResult]) -> bool:
+    return any(run.state.note_texts_for(NoteReason.ALARM_DISARMED) for run in runs)
 
 
-def _allowed_writes(sweeps: Sequence[RunResult]) -> bool:
+def _allowed_writes(runs: Sequence[RunResult]) -> bool:
     """Whether a run has disarmed every alarm. Each member has its own, and one is enough to refuse writes."""
     return _disarmed(
-        [run for run in sweeps if not run.state.note_texts_for(NoteReason.DISARM_FAILED)]
+        [run for run in runs if not run.state.note_texts_for(NoteReason.DISARM_FAILED)]
     )
 
 
-def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
-    return _last_notes(sweeps, NoteReason.MEMBER_DOWN, NoteReason.MEMBER_UNREACHABLE)
+def _left_out(runs: Sequence[RunResult]) -> list[str]:
+    return _last_notes(runs, NoteReason.MEMBER_DOWN, NoteReason.MEMBER_UNREACHABLE)
 
 
-def _last_notes(sweeps: Sequence[RunResult], *reasons: NoteReason) -> list[str]:
-    return sweeps[-1].state.note_texts_for(*reasons) if sweeps else []
+def _last_notes(runs: Sequence[RunResult], *reasons: NoteReason) -> list[str]:
+    return runs[-1].state.note_texts_for(*reasons) if runs else []
 
 
 def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:

@@ -1,7 +1,7 @@
 """Estimates from a sample what share of a group of objects is *disposable*, that is, safe to delete.
 
-`diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposal_in` looks up owners
-and dependents in a member. `disposal_by_references` does without those lookups.
+`diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposable_share_by_lookups` looks up owners
+and dependents in a member. `disposable_share_by_references` does without those lookups.
 
 An *objection* says why an object is not disposable. A sampled object's *weight* is the bytes that it
 represents. A *creator* is the client that has created objects without a controller. Only it knows whether it
@@ -23,19 +23,19 @@ from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.purge.candidates.kin import SampledObject
 from etcdmaint.purge.definitions import DEFINITIONS
-from etcdmaint.purge.outline import Outline, Owner
+from etcdmaint.purge.outline import DeletionMetadata, OwnerReference
 from etcdmaint.purge.safety.deletable import EVENTS
 from etcdmaint.purge.safety.disposable import (
     CERTIFICATE,
-    KINDS,
+    KIND_BY_RESOURCE,
     Ancestor,
     MissingOwner,
     Objection,
-    Reason,
+    ObjectionReason,
     why_it_stays,
 )
 from etcdmaint.purge.safety.helm_releases import HelmReleases, release_of, releases_of
-from etcdmaint.purge.safety.relatives import Relatives
+from etcdmaint.purge.safety.relatives import OwnersAndDependents
 from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.object_reader import ObjectReader
 
@@ -47,7 +47,7 @@ _MAX_CERTIFICATES_NAMED: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Disposal:
+class DisposableShare:
     """So many `percent` of a group's bytes are disposable, for a purge that names this `creator`.
 
     `objection` is the reason for which the largest part of the rest stays. `certificates` names the few
@@ -61,8 +61,12 @@ class Disposal:
 
 
 def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
-    """Return the Certificates that `disposal_by_references` needs for these objects, and their definition."""
-    controllers = ((each.at, each.outline.controller) for each in sample if each.outline)
+    """Return the Certificates that `disposable_share_by_references` needs for these objects, and their definition."""
+    controllers = (
+        (each.location, each.deletion_metadata.controller)
+        for each in sample
+        if each.deletion_metadata
+    )
     certificates = {
         _certificate(at.namespace, owner)
         for at, owner in controllers
@@ -71,22 +75,22 @@ def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
     return certificates | {_CERTIFICATES_DEFINITION} if certificates else certificates
 
 
-def _certificate(namespace: str, owner: Owner) -> Location:
+def _certificate(namespace: str, owner: OwnerReference) -> Location:
     return Location(owner.group, "certificates", namespace, owner.name)
 
 
-def disposal_by_references(
+def disposable_share_by_references(
     sample: Sequence[SampledObject],
-    certificates: Mapping[Location, Outline | None] | None,
+    certificates: Mapping[Location, DeletionMetadata | None] | None,
     releases: HelmReleases | None,
-) -> Disposal:
+) -> DisposableShare:
     """Estimate the disposable share without lookups. Each owner is assumed to exist, and to have finished.
 
     Of the owners, only Certificates can be given: `certificates` has those of `certificates_of` that may exist,
     with None for one that cannot be read. Without `releases`, each Helm release is assumed to be deployed.
     """
 
-    def find(namespace: str, owner: Owner) -> Ancestor | MissingOwner:
+    def find(namespace: str, owner: OwnerReference) -> Ancestor | MissingOwner:
         # Certificates matter because a CertificateRequest is disposable once its Certificate has a later
         # revision.
         if certificates is None or (owner.group, owner.kind) != CERTIFICATE:
@@ -96,42 +100,46 @@ def disposal_by_references(
         if (at := _certificate(namespace, owner)) not in certificates:
             return MissingOwner.GONE
         outline = certificates[at]
-        return Ancestor(False, revision=outline.revision) if outline else MissingOwner.UNKNOWN
+        return (
+            Ancestor(False, certificate_revision=outline.certificate_revision)
+            if outline
+            else MissingOwner.UNKNOWN
+        )
 
     creator = _creator_of_most(sample)
     objections = [
-        why_it_stays(each.at, each.outline, find, creator=creator, in_etcd=False)
-        or (releases.objection(each.at) if releases else None)
+        why_it_stays(each.location, each.deletion_metadata, find, creator=creator, in_etcd=False)
+        or (releases.objection(each.location) if releases else None)
         for each in sample
     ]
     return _summarize(sample, objections, creator)
 
 
-async def disposal_in(
+async def disposable_share_by_lookups(
     member: MemberClient,
     object_reader: ObjectReader,
     sample: Sequence[SampledObject],
     seconds: float,
-) -> Disposal:
+) -> DisposableShare:
     """Estimate the disposable share by lookups in a member. Raises EtcdError and KmsUnavailable.
 
     It reads the sample's owners, and searches for Helm's deployed revisions and for dependents for at most
     `seconds`. A release that is not read by then is assumed to be deployed.
     """
-    first = sample[0].at
+    first = sample[0].location
     resource = (first.group, first.resource)
-    has_one_namespace = all(each.at.namespace == first.namespace for each in sample)
+    has_one_namespace = all(each.location.namespace == first.namespace for each in sample)
     namespace = first.namespace if has_one_namespace else ""
     keyspace = object_reader.keyspace
-    relatives = Relatives(
-        KINDS[resource],
+    relatives = OwnersAndDependents(
+        KIND_BY_RESOURCE[resource],
         namespace,
         object_reader,
         partial(member.range, serializable=True),
         namespaced=bool(first.namespace),
         creator=_creator_of_most(sample),
     )
-    objects = [(each.at, each.outline) for each in sample]
+    objects = [(each.location, each.deletion_metadata) for each in sample]
     objections = await relatives.objections(objects, in_etcd=False)
     read_releases = set[Location]()
     # Events own nothing. If every object stays anyway, its dependents do not matter.
@@ -139,20 +147,20 @@ async def disposal_in(
         reader = RangeReader(member, low_memory=True)
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                for release in releases_of(each.at for each in sample):
+                for release in releases_of(each.location for each in sample):
                     prefix = keyspace.key(release)
                     await _read_range(reader, relatives, prefix, prefix_end(prefix))
                     read_releases.add(release)
                 await _read_dependents(reader, relatives, keyspace, resource, namespace)
-        relatives.link_others()
+        relatives.link_indirect_dependents()
     objections = [
         objection
         or (
-            relatives.helm_releases.objection(each.at)
-            if release_of(each.at) in read_releases
+            relatives.helm_releases.objection(each.location)
+            if release_of(each.location) in read_releases
             else None
         )
-        or relatives.objection_of_dependents(each.at)
+        or relatives.objection_of_dependents(each.location)
         for each, objection in zip(sample, objections, strict=True)
     ]
     return _summarize(sample, objections, relatives.creator)
@@ -160,7 +168,7 @@ async def disposal_in(
 
 async def _read_dependents(
     reader: RangeReader,
-    relatives: Relatives,
+    relatives: OwnersAndDependents,
     keyspace: Keyspace,
     resource: tuple[str, str],
     namespace: str,
@@ -173,14 +181,16 @@ async def _read_dependents(
     claims = keyspace.prefix("", "persistentvolumeclaims") + namespace_folder
     await _read_range(reader, relatives, claims, prefix_end(claims))
     own_prefix = keyspace.prefix(*resource)
-    for span in await relatives.others((own_prefix, prefix_end(own_prefix))):
+    for span in await relatives.spans_of_possible_dependents((own_prefix, prefix_end(own_prefix))):
         await _read_range(reader, relatives, *span)
 
 
-async def _read_range(reader: RangeReader, relatives: Relatives, start: bytes, end: bytes) -> None:
+async def _read_range(
+    reader: RangeReader, relatives: OwnersAndDependents, start: bytes, end: bytes
+) -> None:
     async with aclosing(reader.read(start, end, 0)) as chunks:
         async for chunk in chunks:
-            relatives.take(chunk.entries)
+            relatives.add_entries(chunk.entries)
 
 
 def _creator_of_most(sample: Sequence[SampledObject]) -> str:
@@ -188,9 +198,13 @@ def _creator_of_most(sample: Sequence[SampledObject]) -> str:
     weights = Counter[str]()
     for each in sample:
         objection = why_it_stays(
-            each.at, each.outline, lambda *_: MissingOwner.GONE, creator="", in_etcd=False
+            each.location,
+            each.deletion_metadata,
+            lambda *_: MissingOwner.GONE,
+            creator="",
+            in_etcd=False,
         )
-        if objection and objection.reason is Reason.OTHER_CREATOR:
+        if objection and objection.reason is ObjectionReason.OTHER_CREATOR:
             weights[objection.about] += round(each.weight)
     half = sum(each.weight for each in sample) / 2
     return next((name for name, weight in weights.items() if weight > half), "")
@@ -198,7 +212,7 @@ def _creator_of_most(sample: Sequence[SampledObject]) -> str:
 
 def _summarize(
     sample: Sequence[SampledObject], objections: Sequence[Objection | None], creator: str
-) -> Disposal:
+) -> DisposableShare:
     """Add up the weights by objection. With a `creator`, only its objects count as disposable."""
     disposable_weight = 0.0
     staying = Counter[Objection]()
@@ -206,13 +220,18 @@ def _summarize(
     for each, objection in zip(sample, objections, strict=True):
         if objection:
             staying[objection] += round(each.weight)
-        elif each.outline and creator in ("", each.outline.creator):
+        elif each.deletion_metadata and creator in ("", each.deletion_metadata.creator):
             disposable_weight += each.weight
-            if (owner := each.outline.controller) and (owner.group, owner.kind) == CERTIFICATE:
-                certificates[escaped(f"{each.at.namespace}/{owner.name}")] += round(each.weight)
+            if (owner := each.deletion_metadata.controller) and (
+                owner.group,
+                owner.kind,
+            ) == CERTIFICATE:
+                certificates[escaped(f"{each.location.namespace}/{owner.name}")] += round(
+                    each.weight
+                )
     percent = int(100 * disposable_weight / sum(each.weight for each in sample))
     objection = max(staying, key=staying.__getitem__, default=None)
-    return Disposal(percent, creator, objection, _dominant_names(certificates))
+    return DisposableShare(percent, creator, objection, _dominant_names(certificates))
 
 
 def _dominant_names(weights: Counter[str]) -> tuple[str, ...]:

@@ -2,7 +2,7 @@
 
 A *subgroup* shares an owner, a finished phase, or the beginning of a name, such as "failed pods of
 Deployment/web". It is defined by a `Selection`, so a purge with that selection deletes the group that was
-named. The class `Kin` is such a subgroup. An object's `outline.ending` is the word with which it has finished,
+named. The class `Subgroup` is such a subgroup. An object's `deletion_metadata.final_state` is the word with which it has finished,
 such as Failed, or "".
 """
 
@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Final, TypeVar
 
 from etcdmaint.compression.resources import Location
-from etcdmaint.purge.outline import Outline
+from etcdmaint.purge.outline import DeletionMetadata
 from etcdmaint.purge.selection import Selection
 from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.groups import attribution_of
@@ -34,56 +34,60 @@ _LABEL_VALUE: Final = re.compile(r"[A-Za-z0-9][\w.-]{0,62}", re.ASCII)
 class SampledObject:
     """A sampled object, with the `weight` of bytes that it represents, in any unit.
 
-    `outline` is None if it cannot be read.
+    `deletion_metadata` is None if it cannot be read.
     """
 
-    at: Location
+    location: Location
     weight: float
-    outline: Outline | None = None
-    is_at_work: bool = False
+    deletion_metadata: DeletionMetadata | None = None
+    has_running_controller: bool = False
     """Whether its controller is a custom resource that has not finished."""
 
     @property
     def owner(self) -> str:
         """Its controller as KIND/NAME, or its Helm release; "" if it has none."""
-        names = self.outline.owner_names if self.outline else ()
-        return attribution_of(None, self.at).owner or next(iter(names), "")
+        names = self.deletion_metadata.owner_names if self.deletion_metadata else ()
+        return attribution_of(None, self.location).owner or next(iter(names), "")
 
     @property
-    def owner_group(self) -> str:
+    def owner_api_group(self) -> str:
         """The API group of its own controller."""
-        return owner.group if self.outline and (owner := self.outline.controller) else ""
+        return (
+            owner.group
+            if self.deletion_metadata and (owner := self.deletion_metadata.controller)
+            else ""
+        )
 
 
 @dataclass(frozen=True, slots=True)
-class Kin:
+class Subgroup:
     """A subgroup that has so many `percent` of a sample's bytes. What its objects do not share is empty.
 
-    `phases` are the words with which they have finished. `prefix` begins their names. `owner_group` is the API
+    `finished_phases` are the words with which they have finished. `name_prefix` begins their names. `owner_api_group` is the API
     group of most of their controllers.
     """
 
     percent: int
     owner: str = ""
-    phases: tuple[str, ...] = ()
-    prefix: str = ""
+    finished_phases: tuple[str, ...] = ()
+    name_prefix: str = ""
     namespace: str = ""
     writer: str = ""
-    owner_group: str = ""
+    owner_api_group: str = ""
 
     @property
     def selection(self) -> Selection:
         """The selection that takes the subgroup within its namespace.
 
-        An owner replaces the `prefix`, because another owner's objects may have the same one. A Helm release is
-        no ownerReference, so there the `prefix` stays.
+        An owner replaces the `name_prefix`, because another owner's objects may have the same one. A Helm release is
+        no ownerReference, so there the `name_prefix` stays.
         """
         owner = "" if self.owner.startswith(_HELM) else self.owner
         return Selection(
             writer=self.writer,
-            finished=bool(self.phases),
+            finished=bool(self.finished_phases),
             owner=owner,
-            name_prefix="" if owner else self.prefix,
+            name_prefix="" if owner else self.name_prefix,
         )
 
     @property
@@ -92,21 +96,27 @@ class Kin:
         name = self.owner.removeprefix(_HELM)
         return name if name != self.owner and _LABEL_VALUE.fullmatch(name) else ""
 
-    def of(self, objects: str) -> str:
+    def describe(self, objects: str) -> str:
         """Describe what the sample has shown, such as `failed pods of Deployment/web`."""
-        named = f" named {self.prefix}*" if self.prefix else ""
+        named = f" named {self.name_prefix}*" if self.name_prefix else ""
         whose = f" of {self.owner}" if self.owner else named
-        ended = "failed " if self.phases == ("Failed",) else "finished " if self.phases else ""
+        ended = (
+            "failed "
+            if self.finished_phases == ("Failed",)
+            else "finished "
+            if self.finished_phases
+            else ""
+        )
         return f"{ended}{objects}{whose}"
 
 
-def kin_of(
+def largest_subgroup(
     objects: Sequence[SampledObject],
     *,
     writer: str = "",
     by_name: bool = True,
     min_objects: int = _MIN_OBJECTS,
-) -> Kin | None:
+) -> Subgroup | None:
     """Return the narrowest subgroup with over half of the weight, or None.
 
     It takes the finished objects if they have over half, and else those of the `writer`. With `by_name`, it
@@ -116,31 +126,39 @@ def kin_of(
     only_finished = Selection(finished=True)
     # Any phase, even the empty one, makes the selection take finished objects. The real ones are set below.
     group = (
-        Kin(0, phases=("",))
+        Subgroup(0, finished_phases=("",))
         if _weight(filter_by_selection(objects, only_finished)) > half
-        else Kin(0, writer=writer)
+        else Subgroup(0, writer=writer)
     )
     members = filter_by_selection(objects, group.selection)
     if by_name:
         owner = _dominant_name(members, half, lambda each: each.owner)
         members = [each for each in members if owner in ("", each.owner)]
-        namespace = _dominant_name(members, half, lambda each: each.at.namespace)
-        members = [each for each in members if namespace in ("", each.at.namespace)]
-        group = replace(group, owner=owner, prefix=escaped(_common_name_prefix(members, half)))
-        in_namespace = (each for each in objects if namespace in ("", each.at.namespace))
+        namespace = _dominant_name(members, half, lambda each: each.location.namespace)
+        members = [each for each in members if namespace in ("", each.location.namespace)]
+        group = replace(group, owner=owner, name_prefix=escaped(_common_name_prefix(members, half)))
+        in_namespace = (each for each in objects if namespace in ("", each.location.namespace))
         members = filter_by_selection(in_namespace, group.selection)
-    is_group = (group.owner or group.prefix or group.phases) and _weight(members) > half
-    if not is_group or len({each.at for each in members}) < min_objects:
+    is_group = (group.owner or group.name_prefix or group.finished_phases) and _weight(
+        members
+    ) > half
+    if not is_group or len({each.location for each in members}) < min_objects:
         return None
-    namespaces = {each.at.namespace for each in members}
-    endings = {each.outline.ending for each in members if each.outline and group.phases}
+    namespaces = {each.location.namespace for each in members}
+    endings = {
+        each.deletion_metadata.final_state
+        for each in members
+        if each.deletion_metadata and group.finished_phases
+    }
     return replace(
         group,
         # 100 * the subgroup's weight / the whole weight.
         percent=int(50 * _weight(members) / half),
-        phases=tuple(sorted(endings)),
+        finished_phases=tuple(sorted(endings)),
         namespace=escaped(namespaces.pop()) if len(namespaces) == 1 else "",
-        owner_group=_dominant_name(members, _weight(members) / 2, lambda each: each.owner_group),
+        owner_api_group=_dominant_name(
+            members, _weight(members) / 2, lambda each: each.owner_api_group
+        ),
     )
 
 
@@ -152,8 +170,8 @@ def filter_by_selection(
     return [
         each
         for each in objects
-        if by_scope[bool(each.at.namespace)].selects(each.at, each.outline)
-        and not (selection.finished and each.is_at_work)
+        if by_scope[bool(each.location.namespace)].selects(each.location, each.deletion_metadata)
+        and not (selection.finished and each.has_running_controller)
     ]
 
 
@@ -183,7 +201,10 @@ def _common_name_prefix(objects: Sequence[SampledObject], least: float) -> str:
     """Return the longest prefix of whole words with over `least`, and 90 % of the best one's weight."""
 
     def beginnings(each: SampledObject) -> Iterable[str]:
-        return (each.at.name[: end.end()] for end in _END_OF_WORD.finditer(each.at.name[:253]))
+        return (
+            each.location.name[: end.end()]
+            for end in _END_OF_WORD.finditer(each.location.name[:253])
+        )
 
     weights = _weights(objects, beginnings)
     least = max(least, 0.9 * max(weights.values(), default=0))

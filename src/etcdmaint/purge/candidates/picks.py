@@ -4,7 +4,7 @@ A *pick* is a kept value. Values are picked at even steps of bytes, so a large v
 small one. `diagnose` fills `ValueSample` while it reads a member or a file. It then asks what the objects of
 a large resource have in common, such as an owner.
 
-A `Kin` is such a *subgroup*: objects that share an owner, a finished phase or a name prefix. A *keyspace* is
+A `Subgroup` is such a *subgroup*: objects that share an owner, a finished phase or a name prefix. A *keyspace* is
 the keys of one Kubernetes cluster. An etcd may store several, and `keyspace.owner(key)` returns the one with a
 key.
 """
@@ -20,10 +20,15 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from etcdmaint.compression.resources import Location
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.purge.candidates.kin import Kin, SampledObject, filter_by_selection, kin_of
+from etcdmaint.purge.candidates.kin import (
+    SampledObject,
+    Subgroup,
+    filter_by_selection,
+    largest_subgroup,
+)
 from etcdmaint.purge.candidates.submitters import WorkflowRuns, runs_behind
 from etcdmaint.purge.definitions import CustomResources
-from etcdmaint.purge.outline import is_custom, outline_of
+from etcdmaint.purge.outline import deletion_metadata_of, is_custom
 from etcdmaint.purge.selection import Selection
 from etcdmaint.storage.groups import GroupBy, Grouper
 from etcdmaint.storage.object_reader import ObjectReader
@@ -34,7 +39,7 @@ if TYPE_CHECKING:
 _PICKS = 100
 
 
-class Pick(NamedTuple):
+class SampledValue(NamedTuple):
     """A kept value. Its `weight` is the number of steps of bytes that it represents."""
 
     entry: KeyValue
@@ -46,7 +51,7 @@ class ValueSample:
     """A sample of the values in a store that has `in_use` bytes: one for each hundredth of them."""
 
     def __init__(self, in_use: int, object_reader: ObjectReader) -> None:
-        self.are_neighbors = False
+        self.is_from_few_key_ranges = False
         """Set by the reader if it has read only a few ranges of keys, in which names are alike."""
         self.keyspace = object_reader.keyspace
         self._object_reader = object_reader
@@ -68,33 +73,33 @@ class ValueSample:
                 passed %= step
         self._bytes_since_pick = passed
 
-    def of_resource(self, resource: str, namespace: str = "") -> list[Pick]:
+    def values_of_resource(self, resource: str, namespace: str = "") -> list[SampledValue]:
         """Return the picks of a resource, in one namespace or in all."""
         grouper = Grouper(self._object_reader, GroupBy.RESOURCE)
         return [
-            Pick(entry, weight, location)
+            SampledValue(entry, weight, location)
             for entry, weight in self._weighted_entries
             if (location := self.keyspace.owner(entry.key).locate(entry.key))
             and grouper.group(entry).resource == resource
             and namespace in ("", location.namespace)
         ]
 
-    def plaintext(self, pick: Pick) -> bytes | None:
+    def plaintext(self, pick: SampledValue) -> bytes | None:
         """Return the decrypted and decompressed value, or None if it cannot be read. Raises KmsUnavailable."""
         return self._object_reader.for_cluster_of(pick.entry.key).plaintext(pick.entry)
 
-    def kin(self, resource: str, namespace: str, writer: str) -> Kin | None:
+    def largest_subgroup(self, resource: str, namespace: str, writer: str) -> Subgroup | None:
         """Return the subgroup with most bytes of a resource, in a namespace or in all. Raises KmsUnavailable.
 
         The `writer` narrows only Events and custom resources. Other objects are written by several parts of
         Kubernetes, one after another.
         """
         objects = self._traits(resource, namespace)
-        resources = ((each.at.group, each.at.resource) for each in objects)
+        resources = ((each.location.group, each.location.resource) for each in objects)
         has_one_writer = all(each == ("", "events") or is_custom(*each) for each in resources)
-        return kin_of(objects, writer=writer if has_one_writer else "")
+        return largest_subgroup(objects, writer=writer if has_one_writer else "")
 
-    def runs(self, resource: str, namespace: str) -> WorkflowRuns | None:
+    def workflow_runs(self, resource: str, namespace: str) -> WorkflowRuns | None:
         """Return the workflow runs that most bytes of a resource are, or belong to. Raises KmsUnavailable."""
         return runs_behind(self._traits(resource, namespace))
 
@@ -104,64 +109,78 @@ class ValueSample:
 
     def object_reader_for(self, resource: str) -> ObjectReader:
         """Return the reader of the cluster that has a picked resource."""
-        return self._object_reader.for_cluster_of(self.of_resource(resource)[0].entry.key)
+        return self._object_reader.for_cluster_of(self.values_of_resource(resource)[0].entry.key)
 
-    def may_have_finalizers(self, resource: str, kin: Kin | None) -> bool:
+    def may_have_finalizers(self, resource: str, subgroup: Subgroup | None) -> bool:
         """Return whether over a tenth of the subgroup's bytes have a finalizer, or cannot be read.
 
         Without a subgroup, all of the resource counts. Raises KmsUnavailable.
         """
         objects = self._traits(resource, "")
-        objects = filter_by_selection(objects, kin.selection) if kin else objects
-        blocked = (each.weight for each in objects if not each.outline or each.outline.finalizers)
+        objects = filter_by_selection(objects, subgroup.selection) if subgroup else objects
+        blocked = (
+            each.weight
+            for each in objects
+            if not each.deletion_metadata or each.deletion_metadata.finalizers
+        )
         return 10 * sum(blocked) > sum(each.weight for each in objects)
 
-    async def with_controllers(self, member: MemberClient, resource: str) -> None:
+    async def look_up_controllers(self, member: MemberClient, resource: str) -> None:
         """Look up in etcd which finished picks have a custom controller that has not finished.
 
         `storage purge --finished` leaves those objects, so later answers of this class do not count them as
         finished. Raises EtcdError and KmsUnavailable.
         """
-        outlines = ((each.at, each.outline) for each in self._traits(resource, ""))
-        if finished := [(at, outline) for at, outline in outlines if outline and outline.ending]:
+        outlines = ((each.location, each.deletion_metadata) for each in self._traits(resource, ""))
+        if finished := [
+            (at, outline) for at, outline in outlines if outline and outline.final_state
+        ]:
             custom_resources = CustomResources(
                 partial(member.range, serializable=True), self.object_reader_for(resource)
             )
-            self._with_running_controller |= await custom_resources.at_work(finished)
+            self._with_running_controller |= await custom_resources.with_running_controller(
+                finished
+            )
 
-    async def counted(
-        self, count_keys: Callable[[bytes], Awaitable[int]], kin: Kin, resource: str, namespace: str
-    ) -> Kin | None:
+    async def correct_by_key_count(
+        self,
+        count_keys: Callable[[bytes], Awaitable[int]],
+        subgroup: Subgroup,
+        resource: str,
+        namespace: str,
+    ) -> Subgroup | None:
         """Correct a subgroup's share by the number of keys with its name prefix, which `count_keys` gives.
 
         Picks from a few ranges of keys can share a prefix by chance. If the subgroup has no prefix, or does not
         keep over half, return the subgroup of the finished objects, or None. Raises EtcdError and
         KmsUnavailable.
         """
-        picks = self.of_resource(resource, namespace)
+        picks = self.values_of_resource(resource, namespace)
         with_prefix = [
             pick
             for pick in picks
-            if pick.location.name.startswith(kin.prefix)
-            and kin.namespace in ("", pick.location.namespace)
+            if pick.location.name.startswith(subgroup.name_prefix)
+            and subgroup.namespace in ("", pick.location.namespace)
         ]
-        if kin.prefix and with_prefix:
+        if subgroup.name_prefix and with_prefix:
             total_weight = sum(pick.weight for pick in picks)
             prefix_weight = sum(pick.weight for pick in with_prefix)
             # Example: the subgroup has 72 % of the picks, and its prefix 90 %. So 80 % of the keys with that
             # prefix belong to it. If those are 70 % of all keys, the subgroup has 56 %.
-            percent_of_prefix = min(kin.percent * total_weight / prefix_weight, 100)
-            prefix_share = await self._share_of_keys(count_keys, kin, with_prefix, total_weight)
+            percent_of_prefix = min(subgroup.percent * total_weight / prefix_weight, 100)
+            prefix_share = await self._share_of_keys(
+                count_keys, subgroup, with_prefix, total_weight
+            )
             if (percent := int(percent_of_prefix * prefix_share)) > 50:
-                return replace(kin, percent=percent)
-        finished = kin_of(self._traits(resource, namespace), by_name=False)
+                return replace(subgroup, percent=percent)
+        finished = largest_subgroup(self._traits(resource, namespace), by_name=False)
         return finished and replace(finished, namespace="")
 
     async def _share_of_keys(
         self,
         count_keys: Callable[[bytes], Awaitable[int]],
-        kin: Kin,
-        with_prefix: Sequence[Pick],
+        subgroup: Subgroup,
+        with_prefix: Sequence[SampledValue],
         total_weight: int,
     ) -> float:
         """Return the share of a resource that has the subgroup's name prefix, by counts of keys."""
@@ -169,8 +188,8 @@ class ValueSample:
         namespace = Counter(pick.location.namespace for pick in with_prefix).most_common(1)[0][0]
         entries = [pick.entry for pick in with_prefix if pick.location.namespace == namespace]
         folder = entries[0].key.rpartition(b"/")[0] + b"/"
-        prefix_keys = await count_keys(folder + kin.prefix.encode())
-        if kin.namespace:
+        prefix_keys = await count_keys(folder + subgroup.name_prefix.encode())
+        if subgroup.namespace:
             # Compare with the bytes of all picks, in values of the subgroup's size. Picks favor large values,
             # which the harmonic mean undoes.
             mean_size = harmonic_mean([len(entry.value) for entry in entries])
@@ -185,8 +204,8 @@ class ValueSample:
             SampledObject(
                 pick.location,
                 pick.weight,
-                outline_of(pick.location, self.plaintext(pick)),
+                deletion_metadata_of(pick.location, self.plaintext(pick)),
                 pick.location in self._with_running_controller,
             )
-            for pick in self.of_resource(resource, namespace)
+            for pick in self.values_of_resource(resource, namespace)
         ]

@@ -4,7 +4,7 @@ Their controller writes each run last, and creates its Pods, so it looks like th
 only runs what a *submitter* asks for: a schedule, a trigger or a client. `diagnose` names that one instead.
 This chooses only the advice: a label can be copied, so it never decides what a purge takes.
 
-A *runaway* is a single unfinished run that by itself makes up a large part of the sample. An `Outline` has the
+A *runaway* is a single unfinished run that by itself makes up a large part of the sample. An `DeletionMetadata` has the
 facts that were read from a stored object. Its `certain_creator` is the field manager that has created it, or ""
 unless that is sure.
 
@@ -26,9 +26,14 @@ from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.objects.finished import PODS
 from etcdmaint.objects.labels import is_label_value
 from etcdmaint.purge.candidates.kin import SampledObject
-from etcdmaint.purge.outline import Outline
+from etcdmaint.purge.outline import DeletionMetadata
 from etcdmaint.purge.safety.deletable import EVENTS
-from etcdmaint.purge.safety.disposable import KINDS, ROWS, SCHEDULES, Resource
+from etcdmaint.purge.safety.disposable import (
+    KIND_BY_RESOURCE,
+    RULE_BY_RESOURCE,
+    SCHEDULING_CONTROLLERS,
+    Resource,
+)
 from etcdmaint.storage.attribution import escaped
 
 MAX_OWNER_DEPTH: Final = 3
@@ -55,11 +60,11 @@ class WorkflowEngine(NamedTuple):
 ARGO: Final = WorkflowEngine("Argo", ("workflow-controller", "argoexec"))
 TEKTON: Final = WorkflowEngine("Tekton", ("controller", "resolvers", "watcher"))
 _ENGINES: Final = {"argoproj.io": ARGO, "tekton.dev": TEKTON}
-# The resources of workflow runs, by API group and kind. `row.runs` marks kinds whose creation starts work.
+# The resources of workflow runs, by API group and kind. `row.creation_starts_work` marks kinds whose creation starts work.
 _RUNS: Final = {
-    (resource[0], KINDS[resource]): resource
-    for resource, row in ROWS.items()
-    if row.runs and row.group in _ENGINES
+    (resource[0], KIND_BY_RESOURCE[resource]): resource
+    for resource, row in RULE_BY_RESOURCE.items()
+    if row.creation_starts_work and row.group in _ENGINES
 }
 _NODE_AGENTS: Final = ("kubelet", "k3s")
 # The label that each kind of trigger puts on the runs that it creates.
@@ -93,7 +98,7 @@ class Submitter(NamedTuple):
     """The one run that this was read from, as KIND/NAME; "" if it has finished."""
 
     @property
-    def is_behind_server(self) -> bool:
+    def is_via_argo_server(self) -> bool:
         """Whether Argo's server has recorded itself instead of its client."""
         return self.user.endswith(_SERVERS)
 
@@ -102,23 +107,23 @@ class Submitter(NamedTuple):
 class WorkflowRuns:
     """A sample of the workflow runs behind a group of objects. Each entry represents an equal share of bytes.
 
-    An entry is the run's submitter, or the Location of a run that still has to be read. `seen` counts the
+    An entry is the run's submitter, or the Location of a run that still has to be read. `drawn_from_count` counts the
     objects or writes from which the sample was drawn.
 
-    This class reads nothing. Its caller reads the `unread` runs, and passes them to `with_owners`. That can
+    This class reads nothing. Its caller reads the `unread_runs` runs, and passes them to `with_owners`. That can
     leave new unread runs, one owner further up.
     """
 
     engine: WorkflowEngine
     sample: tuple[Submitter | Location, ...] = ()
-    seen: int = 0
+    drawn_from_count: int = 0
 
     @property
-    def unread(self) -> set[Location]:
+    def unread_runs(self) -> set[Location]:
         """The runs that `with_owners` needs."""
         return {each for each in self.sample if isinstance(each, Location)}
 
-    def with_owners(self, owners: Mapping[Location, Outline | None]) -> WorkflowRuns:
+    def with_owners(self, owners: Mapping[Location, DeletionMetadata | None]) -> WorkflowRuns:
         """Replace each unread run by its submitter, or by the run that owns it.
 
         For a run that is missing from `owners`, or cannot be read, the submitter is unknown.
@@ -130,7 +135,7 @@ class WorkflowRuns:
         return replace(self, sample=tuple(sample))
 
     @property
-    def runaways(self) -> list[str]:
+    def runaway_runs(self) -> list[str]:
         """The few unfinished runs that together have over half of the sample, or an empty list."""
         counts = Counter(each.run for each in self.sample if isinstance(each, Submitter))
         large = [
@@ -139,7 +144,7 @@ class WorkflowRuns:
             if run
             and number >= _MIN_RUNAWAY_DRAWS
             # For example, 5 of 31 draws from 62 objects stand for 10 objects, which is at least 8.
-            and number * self.seen >= _MIN_RUNAWAY_OBJECTS * _SAMPLE_SIZE
+            and number * self.drawn_from_count >= _MIN_RUNAWAY_OBJECTS * _SAMPLE_SIZE
         ]
         return sorted(large) if 2 * sum(counts[run] for run in large) > _SAMPLE_SIZE else []
 
@@ -185,7 +190,9 @@ def runs_behind(objects: Sequence[SampledObject]) -> WorkflowRuns | None:
     if engine is None or 2 * number <= _SAMPLE_SIZE:
         return None
     behind = (
-        _submitter_or_owner(each.at, each.outline) if _engine_of(each) is engine else Submitter()
+        _submitter_or_owner(each.location, each.deletion_metadata)
+        if _engine_of(each) is engine
+        else Submitter()
         for each in sample
     )
     return WorkflowRuns(engine, tuple(behind), len(objects))
@@ -200,8 +207,10 @@ def runs_written_by(objects: Sequence[SampledObject], writer: str) -> WorkflowRu
     runs = runs_behind(objects)
     if runs is None or runs.engine.has_part_in_runs(writer):
         return runs
-    are_many = len({each.at for each in objects}) > 1 and not runs.runaways
-    creators = {each.outline.certain_creator for each in objects if each.outline}
+    are_many = len({each.location for each in objects}) > 1 and not runs.runaway_runs
+    creators = {
+        each.deletion_metadata.certain_creator for each in objects if each.deletion_metadata
+    }
     return runs if are_many and writer in creators else None
 
 
@@ -220,33 +229,39 @@ def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
 
 def _engine_of(each: SampledObject) -> WorkflowEngine | None:
     """Return the engine of an object that is a run, or whose controller is one."""
-    if (each.at.group, each.at.resource) in _RUNS.values():
-        return _ENGINES[each.at.group]
-    run = _run_above(each.at, each.outline) if each.outline else None
+    if (each.location.group, each.location.resource) in _RUNS.values():
+        return _ENGINES[each.location.group]
+    run = _run_above(each.location, each.deletion_metadata) if each.deletion_metadata else None
     return _ENGINES[run.group] if run else None
 
 
-def _run_above(at: Location, outline: Outline) -> Location | None:
+def _run_above(location: Location, deletion_metadata: DeletionMetadata) -> Location | None:
     """Return the run that controls an object, or None."""
-    owner = outline.controller
+    owner = deletion_metadata.controller
     if owner and (resource := _RUNS.get((owner.group, owner.kind))):
-        return Location(*resource, at.namespace, owner.name)
+        return Location(*resource, location.namespace, owner.name)
     return None
 
 
-def _submitter_or_owner(at: Location, outline: Outline | None) -> Submitter | Location:
+def _submitter_or_owner(
+    location: Location, deletion_metadata: DeletionMetadata | None
+) -> Submitter | Location:
     """Return the run that controls this object, which has to be read next, or else the object's submitter."""
-    if outline is None:
+    if deletion_metadata is None:
         return Submitter()
-    return _run_above(at, outline) or _submitter_of(at, outline)
+    return _run_above(location, deletion_metadata) or _submitter_of(location, deletion_metadata)
 
 
-def _submitter_of(at: Location, run: Outline) -> Submitter:
+def _submitter_of(location: Location, run: DeletionMetadata) -> Submitter:
     """Return who has submitted a run: by its owner, by a trigger's label, or else its creator."""
-    controller = _ENGINES[at.group].managers[0]
-    # `ending` is set once the run has finished.
-    run_name = "" if run.ending else f"{KINDS[at.group, at.resource]}/{escaped(at.name)}"
-    submitter = Submitter(resource_display_name(at.group, at.resource), run=run_name)
+    controller = _ENGINES[location.group].managers[0]
+    # `final_state` is set once the run has finished.
+    run_name = (
+        ""
+        if run.final_state
+        else f"{KIND_BY_RESOURCE[location.group, location.resource]}/{escaped(location.name)}"
+    )
+    submitter = Submitter(resource_display_name(location.group, location.resource), run=run_name)
     # A run whose creator has the controller's name cannot be distinguished from the controller's own work.
     if run.certain_creator != controller:
         submitter = submitter._replace(manager=run.certain_creator)
@@ -261,10 +276,10 @@ def _submitter_of(at: Location, run: Outline) -> Submitter:
     owner = run.controller
     if owner and owner.kind == "CronWorkflow":
         # Blame the schedule only if no other client is known to have created the run.
-        if not submitter.manager and _is_scheduled(at.name, owner.name):
+        if not submitter.manager and _is_scheduled(location.name, owner.name):
             return submitter._replace(kind=owner.kind, name=owner.name, manager=controller)
     # Any other custom resource counts if it controls the run, or is one of the kinds known as SCHEDULES.
-    elif owner and owner.is_custom and (owner.is_controller or owner[:2] in SCHEDULES):
+    elif owner and owner.is_custom and (owner.is_controller or owner[:2] in SCHEDULING_CONTROLLERS):
         return submitter._replace(kind=owner.kind, name=owner.name)
     for label, kind in _TRIGGERS.items():
         if label in labels:

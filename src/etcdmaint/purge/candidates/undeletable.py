@@ -47,7 +47,7 @@ def waiting_for_finalizers(picks: ValueSample, resource: str) -> Undeletable | N
     weight_by_finalizer = Counter[str]()
     waiting_weight = 0
     total_weight = 0
-    for pick in picks.of_resource(resource):
+    for pick in picks.values_of_resource(resource):
         metadata = metadata_of(picks.plaintext(pick)) or {}
         total_weight += pick.weight
         names = metadata.get("finalizers")
@@ -64,7 +64,7 @@ async def orphaned_keys(
     picks: ValueSample, member: MemberClient, resource: str
 ) -> Undeletable | None:
     """Return the key prefix of a custom resource that no API server serves. Raises EtcdError."""
-    if not (resource_picks := picks.of_resource(resource)):
+    if not (resource_picks := picks.values_of_resource(resource)):
         return None
     entry, _, at = resource_picks[0]
     if not is_custom(at.group, at.resource):

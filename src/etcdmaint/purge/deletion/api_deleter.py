@@ -45,7 +45,7 @@ _METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 _NO_SPACE = "database space exceeded"
 
 
-class Deleter:
+class ApiDeleter:
     """Deletes objects through the API server, some at once, and no more than `rate` a second.
 
     The outcomes are counted in `result`. An object that is still terminating counts as `waiting`, until the
@@ -90,13 +90,15 @@ class Deleter:
         self.tried -= len(skipped)
         return skipped
 
-    async def _deletion_needs_write(self, at: Location) -> bool:
+    async def _deletion_needs_write(self, location: Location) -> bool:
         try:
-            obj = await self._api.get_json(self._resource.path(at.namespace, at.name), _METADATA)
+            obj = await self._api.get_json(
+                self._resource.path(location.namespace, location.name), _METADATA
+            )
         except KubeError as error:
             # If the metadata cannot be read, assume that the deletion writes.
             return not isinstance(error, NotFound)
-        return is_written_on_deletion(at, obj.get("metadata") or {})
+        return is_written_on_deletion(location, obj.get("metadata") or {})
 
     async def _for_each(
         self, objects: list[tuple[Location, int]], act: Callable[[Location, int], Awaitable[None]]
@@ -131,16 +133,16 @@ class Deleter:
                 if busy:
                     await asyncio.wait([workers[n] for n in busy], timeout=_LAST_ANSWER_SECONDS)
 
-    async def _delete(self, at: Location, revision: int) -> None:
+    async def _delete(self, location: Location, revision: int) -> None:
         try:
-            await self._delete_and_count(at, revision)
+            await self._delete_and_count(location, revision)
         except (asyncio.CancelledError, Unavailable):
             self.unanswered += 1
             raise
 
-    async def _delete_and_count(self, at: Location, revision: int) -> None:
+    async def _delete_and_count(self, location: Location, revision: int) -> None:
         """Delete one object, with retries while the API server is unavailable, and count the outcome."""
-        ref = ObjectRef(self._resource, at.namespace, at.name)
+        ref = ObjectRef(self._resource, location.namespace, location.name)
         for attempt in count(1):
             try:
                 answer = await self._api.delete(
@@ -161,10 +163,10 @@ class Deleter:
                         raise
                     await self._clock.sleep(1.0)
                     continue
-                self._count_failure(error, at)
+                self._count_failure(error, location)
                 return
             except KubeError as error:
-                self._count_failure(error, at)
+                self._count_failure(error, location)
                 done = self._result.deleted + self._result.waiting
                 denied = isinstance(error, Forbidden) and not done
                 # Many refusals and not one deletion: the others would be refused too.
@@ -173,32 +175,32 @@ class Deleter:
             else:
                 if _is_terminating(answer):
                     self._result.waiting += 1
-                    self._count_finalizers(at, answer["metadata"].get("finalizers") or ())
+                    self._count_finalizers(location, answer["metadata"].get("finalizers") or ())
                 else:
                     self._result.deleted += 1
             self._answered = self._clock.monotonic()
             return
 
-    def _count_finalizers(self, at: Location, names: Iterable[str]) -> None:
+    def _count_finalizers(self, location: Location, names: Iterable[str]) -> None:
         counts = self._result.finalizers
         counted = []
         for name in names:
             if name in counts or len(counts) < _MAX_REASONS:
                 counts[name] += 1
                 counted.append(sys.intern(name))
-        self._finalizers_of_waiting[at] = tuple(counted)
+        self._finalizers_of_waiting[location] = tuple(counted)
 
-    def count_as_removed(self, at: Location) -> None:
+    def count_as_removed(self, location: Location) -> None:
         """Count an object as deleted, if it was waiting."""
-        if (finalizers := self._finalizers_of_waiting.pop(at, None)) is not None:
+        if (finalizers := self._finalizers_of_waiting.pop(location, None)) is not None:
             self._result.waiting -= 1
             self._result.deleted += 1
             self._result.finalizers -= Counter(finalizers)
 
-    def _count_failure(self, error: KubeError, at: Location) -> None:
+    def _count_failure(self, error: KubeError, location: Location) -> None:
         """Count a failure by its reason. The object's name is removed, so that equal reasons add up."""
         reason = conversion_failure(error) or str(error).partition(": ")[2] or str(error)
-        reason = reason.replace(f'"{at.name}"', '"…"')
+        reason = reason.replace(f'"{location.name}"', '"…"')
         has_own_row = reason in self._result.failed or len(self._result.failed) < _MAX_REASONS
         self._result.failed[reason if has_own_row else "other reasons"] += 1
 

@@ -18,7 +18,7 @@ from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.health.room.fit import tombstones_need_portions
 from etcdmaint.purge.count import UNKNOWN, ObjectRow, row_of
-from etcdmaint.purge.deletion.api_deleter import Deleter
+from etcdmaint.purge.deletion.api_deleter import ApiDeleter
 from etcdmaint.purge.deletion.portions import PendingDeletion, PortionedPurge
 from etcdmaint.purge.deletion.purged_etcd import has_nospace
 from etcdmaint.purge.deletion.room import PurgeWithinQuota
@@ -35,7 +35,7 @@ _ROWS_PER_CHUNK: Final = 1000
 class PurgeByApi(PurgeWithinQuota):
     """Deletes the objects of a selection through the API server. Begin with `delete`."""
 
-    deleter: Deleter
+    deleter: ApiDeleter
     _oldest_first: bool = field(default=False, init=False)
 
     async def delete(

@@ -32,15 +32,15 @@ from etcdmaint.quantities import format_count, format_duration
 
 @dataclass(frozen=True, slots=True)
 class DeletionsNeedingRoom:
-    """The objects whose deletion needs room: their `number`, and the bytes of the file for all of them.
+    """The objects whose deletion needs room: their `count`, and the bytes of the file for all of them.
 
-    Deleting them adds the `written` bytes. A compaction then frees those, and the `freed` bytes that the
+    Deleting them adds the `written_bytes` bytes. A compaction then frees those, and the `freed_bytes` bytes that the
     objects took before. With `are_owners`, what is written are their dependents.
     """
 
-    number: int
-    written: int
-    freed: int
+    count: int
+    written_bytes: int
+    freed_bytes: int
     are_owners: bool = False
 
 
@@ -48,16 +48,20 @@ class DeletionsNeedingRoom:
 class CompactionCount:
     """The `least` and `most` compactions of a purge. Infinite if it runs out of room.
 
-    Each of them first waits for `history` seconds.
+    Each of them first waits for `history_seconds` seconds.
     """
 
     least: float = 0
     most: float = 0
-    history: float = 0.0
+    history_seconds: float = 0.0
 
-    def in_words(self, deleting: float) -> str:
+    def describe_duration(self, deletion_seconds: float) -> str:
         """Return the words after "it takes", if the rate limit allows the deletions in so many seconds."""
-        seconds = 60 * (deleting // 60) if deleting >= 300 else max(1, int(deleting))
+        seconds = (
+            60 * (deletion_seconds // 60)
+            if deletion_seconds >= 300
+            else max(1, int(deletion_seconds))
+        )
         text = f"at least {format_duration(seconds)}"
         if not self.most or math.isinf(self.least):
             return text
@@ -68,34 +72,36 @@ class CompactionCount:
         elif self.most > least:
             number = f"about {least} to {int(self.most)} compactions"
         each = "" if self.most == 1 else "each "
-        return f"{text}, plus {number}, {each}after a wait of {format_duration(self.history)}"
+        return (
+            f"{text}, plus {number}, {each}after a wait of {format_duration(self.history_seconds)}"
+        )
 
 
 def count_compactions(
-    usage: QuotaUsage, objects: DeletionsNeedingRoom, history: float
+    usage: QuotaUsage, objects: DeletionsNeedingRoom, history_seconds: float
 ) -> CompactionCount:
-    """Estimate a purge's compactions, of which each waits for `history` seconds.
+    """Estimate a purge's compactions, of which each waits for `history_seconds` seconds.
 
     `usage` must have its `values`.
     """
-    if not objects.number or has_room(usage, objects.written, objects.number):
+    if not objects.count or has_room(usage, objects.written_bytes, objects.count):
         return CompactionCount()
     # The first compaction frees all earlier history.
     usage = replace(
-        usage, in_use=max(min(usage.in_use, usage.values.total_bytes), objects.freed, 1)
+        usage, in_use=max(min(usage.in_use, usage.values.total_bytes), objects.freed_bytes, 1)
     )
     if objects.are_owners:
         # Their dependents may lie beside any value, so a batch is sized for a compaction in one step.
         number = _simulate(usage, objects, math.inf)
-        return CompactionCount(number, number, history)
+        return CompactionCount(number, number, history_seconds)
     # The best case: no other value lies between the objects.
     least = _simulate(usage, objects, 0.0)
     # The worst case: all other values lie between them. A few large values, which a sample can miss, make all
     # copies count.
     usage = replace(usage, values=ValueSizes.from_size_counts([(usage.in_use, 1)]))
-    other_bytes_per_object = (usage.in_use - objects.freed) / objects.number
+    other_bytes_per_object = (usage.in_use - objects.freed_bytes) / objects.count
     most = _simulate(usage, objects, other_bytes_per_object, is_scattered=True)
-    return CompactionCount(least, max(least, most), history)
+    return CompactionCount(least, max(least, most), history_seconds)
 
 
 def _simulate(
@@ -109,7 +115,7 @@ def _simulate(
     reserve = purge_reserve(usage)
     spare = reserve if is_scattered else usage.bytes_below_quota
     compactions = 1
-    remaining = objects.number
+    remaining = objects.count
     previous_batch = 0
     while True:
         overflows = partial(_overflows, PurgeRound(usage, reserve), objects, beside)
@@ -119,7 +125,7 @@ def _simulate(
         if not remaining:
             return compactions
         usage = _after_writing(usage, objects, deleted)
-        freed_bytes = (objects.written + objects.freed) * deleted // objects.number
+        freed_bytes = (objects.written_bytes + objects.freed_bytes) * deleted // objects.count
         usage = replace(
             usage,
             in_use=max(0, usage.in_use - freed_bytes),
@@ -139,7 +145,7 @@ def _simulate(
 
 def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: int) -> QuotaUsage:
     """Return etcd's usage after so many of the objects were written once more."""
-    in_use = usage.in_use + objects.written * deleted // objects.number
+    in_use = usage.in_use + objects.written_bytes * deleted // objects.count
     return replace(
         usage, in_use=in_use, bytes_below_quota=min(usage.bytes_below_quota, usage.quota - in_use)
     )

@@ -29,7 +29,7 @@ async def require_disk_room(
     warnings = []
     survey = await read_members(etcd.cluster, _READ_TIMEOUT_SECONDS)
     log_bytes = sum(
-        logged_by_deletions(group.key_bytes, group.number, keys_per_revision) for group in groups
+        logged_by_deletions(group.key_bytes, group.count, keys_per_revision) for group in groups
     )
     tombstone_bytes = sum(group.tombstone_bytes for group in groups)
     freed_bytes = sum(group.stored_bytes for group in groups)

@@ -51,11 +51,11 @@ class _RestFits(Exception):
 
 @dataclass(kw_only=True)
 class PurgeInEtcd(PurgeWithinQuota):
-    """Deletes the `plain` objects first, and then the `owners`. Begin with `delete`."""
+    """Deletes the `plain_objects` objects first, and then the `owners`. Begin with `delete`."""
 
     deleter: KeyDeleter
     nospace_armed: bool
-    plain: ObjectsToDelete
+    plain_objects: ObjectsToDelete
     owners: ObjectsToDelete = field(default_factory=ObjectsToDelete)
     """The objects with dependents that the garbage collector writes again."""
     _sent_count_after_group: int = 0
@@ -66,14 +66,14 @@ class PurgeInEtcd(PurgeWithinQuota):
     @property
     def least_seconds(self) -> float:
         """The minimum time that all deletions take."""
-        return sum(self.deleter.seconds_for(d.number, d.decoded_bytes) for d in self._groups)
+        return sum(self.deleter.seconds_for(d.count, d.decoded_bytes) for d in self._groups)
 
     @property
     def _groups(self) -> tuple[ObjectsToDelete, ObjectsToDelete]:
-        return self.plain, self.owners
+        return self.plain_objects, self.owners
 
     async def set_owners_apart(self, resource: Resource, dependents: Dependents) -> None:
-        """Move the objects whose dependents would be written again from `plain` to `owners`.
+        """Move the objects whose dependents would be written again from `plain_objects` to `owners`.
 
         The count has read the `dependents`. Some objects are not deleted, and are counted in
         `result.with_dependents`: a Job that has Pods, and under NOSPACE all owners, unless the writes of their
@@ -84,14 +84,14 @@ class PurgeInEtcd(PurgeWithinQuota):
         # `use_dependents` has not stored them if etcd has room to write everything again.
         if self._dependents is None:
             return
-        counted = self.plain
-        self.plain = ObjectsToDelete()
+        counted = self.plain_objects
+        self.plain_objects = ObjectsToDelete()
         dependent_sizes = []
         for row in counted.rows.drain():
             location = self.etcd.keyspace.locate(row[1])
             if location and not (are_jobs and dependents.owns_pods(location)):
-                sizes = [each.size for each in dependents.written_after(location)]
-                (self.owners if sizes else self.plain).add([row])
+                sizes = [each.size for each in dependents.rewritten_dependents_of(location)]
+                (self.owners if sizes else self.plain_objects).add([row])
                 dependent_sizes += sizes
         if (
             dependent_sizes
@@ -99,14 +99,14 @@ class PurgeInEtcd(PurgeWithinQuota):
             and not await self._fit_after_rescue(dependent_sizes)
         ):
             self.owners = ObjectsToDelete()
-        self.result.with_dependents = counted.number - self.plain.number - self.owners.number
+        self.result.with_dependents = counted.count - self.plain_objects.count - self.owners.count
 
     async def _fit_after_rescue(self, sizes: Sequence[int]) -> bool:
         """Return whether writes of these sizes fit after the purge and a rescue. False if unknown."""
         with suppress(ClusterNotHealthy):
             usage = await self._measure()
             # Assume that the rescue shrinks the file to the bytes in use, less the purged objects.
-            live = max(0, usage.in_use - self.plain.stored_bytes - self.owners.stored_bytes)
+            live = max(0, usage.in_use - self.plain_objects.stored_bytes - self.owners.stored_bytes)
             after_rescue = QuotaUsage(
                 in_use=live, quota=usage.quota, bytes_below_quota=usage.quota - live
             )
@@ -116,7 +116,7 @@ class PurgeInEtcd(PurgeWithinQuota):
     async def check_disks(self) -> list[str]:
         """Raise ClusterNotHealthy if a member's disk has no room for all deletions. Return warnings."""
         warnings = await require_disk_room(
-            self.etcd, *self._groups, keys_per_revision=self.deleter.in_a_revision
+            self.etcd, *self._groups, keys_per_revision=self.deleter.keys_per_revision
         )
         self._has_checked_disks = self.nospace_armed
         return warnings
@@ -128,8 +128,8 @@ class PurgeInEtcd(PurgeWithinQuota):
         reason = ""
         try:
             async with self.environment.progress_line(self._progress):
-                await self._delete_group(self.plain)
-                self._deletes_owners = bool(self.owners.number)
+                await self._delete_group(self.plain_objects)
+                self._deletes_owners = bool(self.owners.count)
                 # Only a purge that began under NOSPACE has checked that the dependents fit after a rescue.
                 await self._delete_group(self.owners, fits_under_nospace=was_armed)
         except SpaceExceeded:
@@ -147,7 +147,7 @@ class PurgeInEtcd(PurgeWithinQuota):
 
     def _progress(self) -> str:
         result = self.result
-        waiting = self._wait_reason or self.deleter.fault
+        waiting = self._wait_reason or self.deleter.wait_reason
         tried = result.deleted + result.changed
         text = f"tried {tried} of {result.to_delete} {result.resource}, deleted {result.deleted}"
         return f"{text}; waiting: {waiting}" if waiting else text
@@ -162,7 +162,7 @@ class PurgeInEtcd(PurgeWithinQuota):
         Each iteration decides anew. `fits` stays true, without another measurement, until NOSPACE is armed.
         """
         remaining: Iterator[PendingDeletion] = map(self._pending, group.rows.drain())
-        self._sent_count_after_group = self._sent_count + group.number
+        self._sent_count_after_group = self._sent_count + group.count
         fits = False
         while self._sent_count < self._sent_count_after_group:
             try:
@@ -256,9 +256,9 @@ class PurgeInEtcd(PurgeWithinQuota):
             return True
         # The tombstones of the unsent objects: with 250 of 1,000 left, a quarter of all tombstone bytes.
         remaining_bytes = (
-            self.plain.tombstone_bytes
+            self.plain_objects.tombstone_bytes
             * (self._sent_count_after_group - self._sent_count)
-            // self.plain.number
+            // self.plain_objects.count
         )
         self._tombstones_need_portions = tombstones_need_portions(self._last_usage, remaining_bytes)
         return not self._tombstones_need_portions

@@ -49,7 +49,7 @@ class KeyDeleter:
     It deletes at most `rate` objects a second, if that is given. `timeout` is the seconds for one call.
 
     `delete` runs several `_work` tasks, which share one `_member`. A transient error drops that member, and
-    sets `fault` and `_failing_since` until the next answer. At the end, `_settle` asks once more about each
+    sets `wait_reason` and `_failing_since` until the next answer. At the end, `_settle` asks once more about each
     transaction that has no answer. The keys of those that still have none count as `unconfirmed`.
     """
 
@@ -70,7 +70,7 @@ class KeyDeleter:
         self._are_events = are_events
         self._rate = rate
         # The number of keys in one transaction, which is one revision of etcd.
-        self.in_a_revision = (
+        self.keys_per_revision = (
             min(_EVENTS_IN_A_REVISION, rate or _EVENTS_IN_A_REVISION) if are_events else 1
         )
         self._next_send_at = clock.monotonic()
@@ -79,7 +79,7 @@ class KeyDeleter:
         self._failing_since: float | None = None
         # The transactions that were sent and have no answer yet, by their first key.
         self._unanswered: dict[bytes, _Transaction] = {}
-        self.fault = ""
+        self.wait_reason = ""
         """Why it waits for etcd, while it does."""
 
     def seconds_for(self, objects: int, decoded_bytes: int) -> float:
@@ -111,7 +111,7 @@ class KeyDeleter:
     async def wait_after(self, error: EtcdmaintError) -> None:
         """Pause after a transient error. Raises EtcdError after five minutes without a success."""
         now = self._clock.monotonic()
-        self.fault = str(error)
+        self.wait_reason = str(error)
         if self._failing_since is None:
             self._failing_since = now
         elif now - self._failing_since > _PATIENCE_SECONDS:
@@ -122,7 +122,7 @@ class KeyDeleter:
 
     async def _work(self, remaining: Iterator[PendingDeletion]) -> None:
         """Take transactions from the shared iterator, and send each until it is done, within the rate."""
-        while transaction := list(islice(remaining, self.in_a_revision)):
+        while transaction := list(islice(remaining, self.keys_per_revision)):
             now = self._clock.monotonic()
             # After a pause, at most 50 ms of unused rate are made up for.
             send_at = max(self._next_send_at, now - 0.05)
@@ -132,9 +132,9 @@ class KeyDeleter:
             if send_at > now:
                 await self._clock.sleep(send_at - now)
             while transaction:
-                # `in_a_revision` shrinks if etcd refuses a transaction as too large.
-                first = transaction[: self.in_a_revision]
-                rest = transaction[self.in_a_revision :]
+                # `keys_per_revision` shrinks if etcd refuses a transaction as too large.
+                first = transaction[: self.keys_per_revision]
+                rest = transaction[self.keys_per_revision :]
                 transaction = await self._try(first) + rest
 
     async def _try(self, transaction: _Transaction) -> _Transaction:
@@ -145,7 +145,7 @@ class KeyDeleter:
             return await self._send(member, transaction)
         except _TRANSIENT_ERRORS as error:
             if "too many operations" in str(error) and len(transaction) > 1:
-                self.in_a_revision = len(transaction) // 2
+                self.keys_per_revision = len(transaction) // 2
                 return transaction
             if self._member is member:
                 self._member = None
@@ -156,7 +156,7 @@ class KeyDeleter:
         """Return the member to send to. It prefers the leader, because any other member forwards to that."""
         async with self._choosing:
             if self._member is None:
-                if self.fault:
+                if self.wait_reason:
                     await self._cluster.refresh()
                 statuses = await self._cluster.statuses(_STATUS_SECONDS)
                 leaders = {
@@ -177,7 +177,7 @@ class KeyDeleter:
         keys = {each.key: each.revision for each in transaction}
         revisions = await member.delete_unchanged(keys, timeout=self._timeout)
         self._failing_since = None
-        self.fault = ""
+        self.wait_reason = ""
         return self._count(transaction, revisions)
 
     def _count(self, transaction: _Transaction, revisions: dict[bytes, int]) -> _Transaction:

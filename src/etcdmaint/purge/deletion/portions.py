@@ -72,8 +72,8 @@ class PortionDeleter(Protocol):
 class PortionedPurge(PortionWriter[PendingDeletion]):
     """Deletes `objects`, which are sorted by revision.
 
-    Before it compacts, it waits up to `round_patience` seconds for a terminating object to be removed. If a
-    whole batch stays, and etcd has no room for more such objects, it waits `patience` seconds more, and then
+    Before it compacts, it waits up to `removal_wait_seconds` seconds for a terminating object to be removed. If a
+    whole batch stays, and etcd has no room for more such objects, it waits `give_up_after_seconds` seconds more, and then
     gives up. `history` is the number of revisions that are not compacted.
 
     The inherited `_write_in_portions` sizes each portion by `_room`, and passes it to `_send`. If no object
@@ -88,8 +88,8 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
     objects: Sequence[PendingDeletion]
     deleter: PortionDeleter
     clock: Clock
-    round_patience: float
-    patience: float
+    removal_wait_seconds: float
+    give_up_after_seconds: float
     # The index of the next object to delete.
     _next: int = 0
     _neighbors: Neighbors | None = None
@@ -123,7 +123,7 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
             return self._end
         await self._refresh()
         # Where room was short, go on waiting for as long as terminating objects are being removed.
-        while self._has_compacted and await self._wait_for_removal(self.round_patience):
+        while self._has_compacted and await self._wait_for_removal(self.removal_wait_seconds):
             pass
         return PurgeEnd.DONE
 
@@ -179,7 +179,7 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
 
     async def _make_room(self, left: Sequence[PendingDeletion]) -> bool:
         """Wait for a removal, or else end the batch with a compaction. Return False to give up."""
-        if await self._wait_for_removal(self.round_patience):
+        if await self._wait_for_removal(self.removal_wait_seconds):
             await self._refresh()
             return True
         deleted = self._written
@@ -197,10 +197,10 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
         # No object of this batch was removed, so it has freed nothing. Go on only if the next object fits
         # without a smaller reserve, or once objects are removed after all.
         if 0 < deleted == len(self._terminating) and not self._has_room_for(left[:1]):
-            if not await self._wait_for_removal(self.patience):
+            if not await self._wait_for_removal(self.give_up_after_seconds):
                 self._end = PurgeEnd.NOT_REMOVED
                 return False
-            while await self._wait_for_removal(self.patience):
+            while await self._wait_for_removal(self.give_up_after_seconds):
                 pass
             await self._compact()
         self._plan_round(self._next_reserve(deleted))

@@ -129,11 +129,11 @@ class PurgeWithinQuota(ABC):
             return
         if spans_to_scan:
             await self.environment.scan(
-                ScanProgress(spans_to_scan), dependents.take, "looking for dependents"
+                ScanProgress(spans_to_scan), dependents.add_entries, "looking for dependents"
             )
         self._dependents = dependents
         advice = "Encrypted objects need --encryption-config, and KMS v1 also --decrypt-kms"
-        unread_pod_sizes = dependents.unread_pods
+        unread_pod_sizes = dependents.unreadable_pod_sizes
         owns_pods = resource.group in _WORKLOAD_GROUPS or resource.kind == "ReplicationController"
         if (
             unread_pod_sizes
@@ -148,44 +148,44 @@ class PurgeWithinQuota(ABC):
                 f"{advice}",
             )
         # Without a scan here, the command's preview has given this warning.
-        if dependents.unread and spans_to_scan:
+        if dependents.unreadable_count and spans_to_scan:
             self.environment.note(
-                f"warning: {format_count(dependents.unread, 'object', 'objects')} could not be read. "
+                f"warning: {format_count(dependents.unreadable_count, 'object', 'objects')} could not be read. "
                 f"Dependents among them are not counted in the check for room. {advice}"
             )
 
     def _dependents_written_after(self, owner: Location) -> list[Dependent]:
         """Return the dependents that are written again after this owner is deleted."""
-        return self._dependents.written_after(owner) if self._dependents else []
+        return self._dependents.rewritten_dependents_of(owner) if self._dependents else []
 
     async def count_compactions(
-        self, found: ObjectsToDelete, rewritten: int = 0
+        self, to_delete: ObjectsToDelete, rewritten: int = 0
     ) -> CompactionCount:
-        """Estimate the compactions that the deletion of the objects `found` needs.
+        """Estimate the compactions that the deletion of the objects `to_delete` needs.
 
         The API server writes `rewritten` of them again. The estimate is empty if no compaction is allowed, or
         etcd cannot be measured.
         """
-        if self.history_seconds is None or not found.number:
+        if self.history_seconds is None or not to_delete.count:
             return CompactionCount()
         try:
             usage = await self.usage()
         except (ClusterNotHealthy, EtcdError):
             return CompactionCount()
         owners = dependent_bytes = 0
-        for location in found.locations(self.etcd.keyspace) if self._dependents else ():
+        for location in to_delete.locations(self.etcd.keyspace) if self._dependents else ():
             size = sum(each.size for each in self._dependents_written_after(location))
             owners += bool(size)
             dependent_bytes += size
-        all_need_room = tombstones_need_portions(usage, found.tombstone_bytes)
-        number = found.number if all_need_room else max(rewritten, owners)
-        tombstone_bytes = found.tombstone_bytes * number // found.number
+        all_need_room = tombstones_need_portions(usage, to_delete.tombstone_bytes)
+        number = to_delete.count if all_need_room else max(rewritten, owners)
+        tombstone_bytes = to_delete.tombstone_bytes * number // to_delete.count
         # The size of an average object.
-        size = file_bytes((found.key_bytes + found.stored_bytes) // found.number)
+        size = file_bytes((to_delete.key_bytes + to_delete.stored_bytes) // to_delete.count)
         needing_room = DeletionsNeedingRoom(
             number,
-            written=rewritten * size + tombstone_bytes + dependent_bytes,
-            freed=number * size + dependent_bytes,
+            written_bytes=rewritten * size + tombstone_bytes + dependent_bytes,
+            freed_bytes=number * size + dependent_bytes,
             are_owners=bool(owners),
         )
         return count_compactions(usage, needing_room, self.history_seconds)

@@ -32,14 +32,14 @@ class DeletionHooks:
     """The hooks that may apply to a deletion, each as "webhook NAME" or "policy NAME".
 
     The `specific` ones name the resource or its group, and the `general` ones match only by wildcards.
-    `unread` counts the hooks and bindings that could not be read. `elsewhere` means that another etcd has the
+    `unreadable_count` counts the hooks and bindings that could not be read. `are_in_another_etcd` means that another etcd has the
     hooks: this one has neither a hook nor a Namespace, like one that stores only Events.
     """
 
     specific: tuple[str, ...] = ()
     general: tuple[str, ...] = ()
-    unread: int = 0
-    elsewhere: bool = False
+    unreadable_count: int = 0
+    are_in_another_etcd: bool = False
 
 
 class _Match(IntEnum):

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from etcdmaint.compression.resources import INTERNAL_RESOURCES, Location
 from etcdmaint.etcd.types import KeyValue, prefix_end
-from etcdmaint.purge.outline import Outline, Owner, outline_of
+from etcdmaint.purge.outline import DeletionMetadata, OwnerReference, deletion_metadata_of
 from etcdmaint.purge.selection import is_written_on_deletion
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import Span, merge_ranges
@@ -33,8 +33,8 @@ class Dependent(NamedTuple):
 class Dependents:
     """An index of the dependents of all objects of one `kind`, in one `namespace` or in all ("").
 
-    Pass the values in `spans` to `take`, and then ask. `unread` counts the objects that could not be read, so
-    that their owners are not known. `unread_pods` has the sizes of the Pods among them. `namespaced` says
+    Pass the values in `spans` to `add_entries`, and then ask. `unreadable_count` counts the objects that could not be read, so
+    that their owners are not known. `unreadable_pod_sizes` has the sizes of the Pods among them. `namespaced` says
     whether the owners are in namespaces, where that is known.
     """
 
@@ -47,8 +47,8 @@ class Dependents:
         namespaced: bool | None = None,
     ) -> None:
         self._namespaced = namespaced
-        self.unread = 0
-        self.unread_pods: list[int] = []
+        self.unreadable_count = 0
+        self.unreadable_pod_sizes: list[int] = []
         self.kind = kind
         # The garbage collector accepts both (NewDiscoveryRESTMapper in k8s.io/client-go/restmapper).
         self._spellings = (kind, kind.lower())
@@ -67,12 +67,12 @@ class Dependents:
         events = self._keyspace.prefix("", "events")
         return (root, events), (prefix_end(events), prefix_end(root))
 
-    def spans_beside(self, own: Span, *, elsewhere: Sequence[Span] = ()) -> tuple[Span, ...]:
+    def spans_without(self, own: Span, *, elsewhere: Sequence[Span] = ()) -> tuple[Span, ...]:
         """Return the `spans` without the owners' `own` keys, and without those `elsewhere`."""
         holes = merge_ranges([own, *elsewhere])
         return tuple(part for span in self.spans for part in _without(span, holes))
 
-    def take(self, entries: Iterable[KeyValue]) -> None:
+    def add_entries(self, entries: Iterable[KeyValue]) -> None:
         """Decode these objects, and index them by their owners. Raises KmsUnavailable."""
         for entry in entries:
             at = self._keyspace.locate(entry.key)
@@ -80,45 +80,61 @@ class Dependents:
             if at is None or (at.group, at.resource) in INTERNAL_RESOURCES:
                 continue
             if self._namespace in ("", at.namespace):
-                self.add(at, entry, outline_of(at, self._object_reader.plaintext(entry)))
+                self.add(at, entry, deletion_metadata_of(at, self._object_reader.plaintext(entry)))
 
-    def add(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
-        """Index a decoded object by its owners. `outline` is None if it could not be read."""
-        if outline is None:
-            self.unread += 1
-            if (at.group, at.resource) == ("", "pods"):
-                self.unread_pods.append(entry_file_bytes(entry))
+    def add(
+        self, location: Location, entry: KeyValue, deletion_metadata: DeletionMetadata | None
+    ) -> None:
+        """Index a decoded object by its owners. `deletion_metadata` is None if it could not be read."""
+        if deletion_metadata is None:
+            self.unreadable_count += 1
+            if (location.group, location.resource) == ("", "pods"):
+                self.unreadable_pod_sizes.append(entry_file_bytes(entry))
             return
-        if not outline.owners:
+        if not deletion_metadata.owners:
             return
-        # `may_run`: it has not finished, and is of a kind that can, or a custom resource with a status.
+        # `may_be_running`: it has not finished, and is of a kind that can, or a custom resource with a status.
         # Workloads, such as Deployments and CronJobs, never finish, so they always count as running.
-        if outline.may_run or at.group == "apps" or at.resource == "cronjobs":
+        if (
+            deletion_metadata.may_be_running
+            or location.group == "apps"
+            or location.resource == "cronjobs"
+        ):
             self._running_keys.add(entry.key)
-        metadata = {"deletionTimestamp": outline.is_deleted, "finalizers": outline.finalizers}
+        metadata = {
+            "deletionTimestamp": deletion_metadata.has_deletion_timestamp,
+            "finalizers": deletion_metadata.finalizers,
+        }
         # An object that keeps another owner is written to remove the reference.
-        is_written = len(outline.owners) > 1 or is_written_on_deletion(at, metadata)
+        is_written = len(deletion_metadata.owners) > 1 or is_written_on_deletion(location, metadata)
         size = entry_file_bytes(entry) if is_written else 0
-        dependent = Dependent(entry.key, entry.mod_revision, outline.uid, size)
-        self._link(at, dependent, outline.owners)
+        dependent = Dependent(entry.key, entry.mod_revision, deletion_metadata.uid, size)
+        self._link(location, dependent, deletion_metadata.owners)
 
-    def _link(self, at: Location, dependent: Dependent, owners: tuple[Owner, ...]) -> None:
+    def _link(
+        self, location: Location, dependent: Dependent, owners: tuple[OwnerReference, ...]
+    ) -> None:
         """Add a dependent under each owner's UID, and also under the names of those of the purged kind."""
         for owner in owners:
             self._by_uid[owner.uid].append(dependent)
             if owner.kind in self._spellings:
                 # The reference does not say whether the owner is in a namespace.
-                for namespace in (at.namespace,) if self._namespaced else {at.namespace, ""}:
+                for namespace in (
+                    (location.namespace,) if self._namespaced else {location.namespace, ""}
+                ):
                     self._by_name[namespace, owner.name].append(dependent)
 
-    def below(self, at: Location) -> Iterable[Dependent]:
+    def dependents_of(self, location: Location) -> Iterable[Dependent]:
         """Return what this object owns, at any depth."""
-        return self._below(at.namespace, at.name)
+        return self._below(location.namespace, location.name)
 
-    def owns_pods(self, at: Location) -> bool:
+    def owns_pods(self, location: Location) -> bool:
         """Whether a Pod names this object as an owner."""
         pods = self._keyspace.prefix("", "pods")
-        return any(d.key.startswith(pods) for d in self._by_name.get((at.namespace, at.name), ()))
+        return any(
+            d.key.startswith(pods)
+            for d in self._by_name.get((location.namespace, location.name), ())
+        )
 
     def owners_of_unfinished(self) -> set[tuple[str, str]]:
         """Return the namespace and name of each object that owns a workload, or an object that may run."""
@@ -128,9 +144,13 @@ class Dependents:
             if any(each.key in self._running_keys for each in self._below(*owner))
         }
 
-    def written_after(self, at: Location) -> list[Dependent]:
+    def rewritten_dependents_of(self, location: Location) -> list[Dependent]:
         """Return the dependents, at any depth, that are written again after this object is deleted."""
-        return [dependent for dependent in self._below(at.namespace, at.name) if dependent.size]
+        return [
+            dependent
+            for dependent in self._below(location.namespace, location.name)
+            if dependent.size
+        ]
 
     def _below(self, namespace: str, name: str) -> Iterable[Dependent]:
         visited: dict[bytes, Dependent] = {}

@@ -20,18 +20,18 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from etcdmaint.compression.resources import Location
-from etcdmaint.purge.outline import Outline
-from etcdmaint.purge.safety.disposable import SECRETS, Objection, Reason, is_helm_revision
+from etcdmaint.purge.outline import DeletionMetadata
+from etcdmaint.purge.safety.disposable import SECRETS, Objection, ObjectionReason, is_helm_revision
 
 
-def release_of(at: Location) -> Location | None:
+def release_of(location: Location) -> Location | None:
     """Return the namespace and the name prefix of a release's Secrets, or None for any other object.
 
     With HELM_DRIVER=configmap, Helm keeps a release of the same name apart from these.
     """
-    if (at.group, at.resource) != SECRETS or not is_helm_revision(at):
+    if (location.group, location.resource) != SECRETS or not is_helm_revision(location):
         return None
-    return Location(*SECRETS, at.namespace, at.name.rstrip("0123456789"))
+    return Location(*SECRETS, location.namespace, location.name.rstrip("0123456789"))
 
 
 def releases_of(objects: Iterable[Location]) -> list[Location]:
@@ -39,9 +39,9 @@ def releases_of(objects: Iterable[Location]) -> list[Location]:
     return list(dict.fromkeys(filter(None, map(release_of, objects))))
 
 
-def _number(at: Location, release: Location) -> int:
+def _number(location: Location, release: Location) -> int:
     """Return the number that ends a revision's name, or 0. No name of Kubernetes has over 253 characters."""
-    return int(at.name[len(release.name) : 253] or 0)
+    return int(location.name[len(release.name) : 253] or 0)
 
 
 @dataclass(slots=True)
@@ -52,21 +52,31 @@ class HelmReleases:
     """The number of each release's latest deployed revision."""
     _failed_rollbacks: set[Location] = field(default_factory=set)
 
-    def add(self, at: Location, outline: Outline | None) -> None:
+    def add(self, location: Location, deletion_metadata: DeletionMetadata | None) -> None:
         """Record an object if it is a deployed revision, or a failed rollback."""
-        if outline is None or outline.labels.get("owner") != "helm" or outline.is_deleted:
+        if (
+            deletion_metadata is None
+            or deletion_metadata.labels.get("owner") != "helm"
+            or deletion_metadata.has_deletion_timestamp
+        ):
             return
-        if outline.is_failed_rollback:
-            self._failed_rollbacks.add(at)
-        elif outline.labels.get("status") == "deployed" and (release := release_of(at)):
-            self._deployed[release] = max(self._deployed.get(release, 0), _number(at, release))
+        if deletion_metadata.is_failed_rollback:
+            self._failed_rollbacks.add(location)
+        elif deletion_metadata.labels.get("status") == "deployed" and (
+            release := release_of(location)
+        ):
+            self._deployed[release] = max(
+                self._deployed.get(release, 0), _number(location, release)
+            )
 
-    def objection(self, at: Location) -> Objection | None:
+    def objection(self, location: Location) -> Objection | None:
         """Return an objection if this is a revision of Helm that its release may need."""
-        release = release_of(at)
+        release = release_of(location)
         if release is None:
             return None
         deployed = self._deployed.get(release, 0)
-        if _number(at, release) < deployed or (deployed and at in self._failed_rollbacks):
+        if _number(location, release) < deployed or (
+            deployed and location in self._failed_rollbacks
+        ):
             return None
-        return Objection(Reason.NONE_DEPLOYED)
+        return Objection(ObjectionReason.NONE_DEPLOYED)

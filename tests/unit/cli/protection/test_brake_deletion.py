@@ -50,7 +50,7 @@ def after_first(api, call, change):
 
 @pytest.fixture
 def api(monkeypatch):
-    api, policy = FakeApi(), brakes.BrakePolicy(automatic=frozenset({"jobs.batch"}))
+    api, policy = FakeApi(), brakes.BrakePolicy(automatic_resources=frozenset({"jobs.batch"}))
     monkeypatch.setattr(Kubernetes, "api", lambda _: nullcontext(api))
     monkeypatch.setattr(brakes, "read_policy", AsyncMock(return_value=policy))
     for brake in BRAKES.values():

@@ -57,7 +57,7 @@ class Pods:
             terminal = SimpleNamespace(
                 clock=trial.deps.clock, asked_to_stop=asyncio.Event(), say=print
             )
-            await loop.outlast(trial, trial.look, terminal)
+            await loop.outlast(trial, trial.preview, terminal)
             await asyncio.sleep(question)
             done = await loop.outlast(healing, partial(healing.carry_out, 0), terminal)
         assert (done.ending, sizes(self.world)) == (RunOutcome.DONE, [100] * 3), done.message

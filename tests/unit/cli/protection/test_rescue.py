@@ -25,7 +25,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection.rescue import rescue
-from etcdmaint.protection.rescue.rescue import Findings, Rescued
+from etcdmaint.protection.rescue.rescue import RescueOutcome, RescuePreview
 from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.commandline import CommandLine, Said
 from tests.unit.health.observations import status
@@ -74,7 +74,9 @@ def test_beside_a_silent_member_only_what_can_work_is_advised(reason, leader, er
 
 def test_the_plan_tells_history_from_live_keys(capsys: pytest.CaptureFixture[str]) -> None:
     """12222 revisions that are nearly all live give nothing back."""
-    found = Findings(full=("etcd-0",), head=12223, compacted=1, live_keys=12200)
+    found = RescuePreview(
+        members_with_nospace=("etcd-0",), head_revision=12223, compacted_revision=1, live_keys=12200
+    )
     show_plan(found, 0.0, share=HEADROOM_LIMIT, brake_step="", without_alarm=False)
     told = capsys.readouterr().out
     assert "12222 revisions are kept now" in told
@@ -85,7 +87,7 @@ def test_an_alarm_that_stays_leads_to_the_steps_for_a_deletion(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     """`diagnose` knows what can be deleted now."""
-    rescued = Rescued(RunOutcome.ALARM_LEFT, "AlarmArmed", "NOSPACE stays armed")
+    rescued = RescueOutcome(RunOutcome.ALARM_LEFT, "AlarmArmed", "NOSPACE stays armed")
     assert _finish(result_of(rescued, largest=()), "table") == 4
     told = capsys.readouterr()
     assert "delete what is not needed, then run this again. `etcdmaint diagnose` has" in told.err
@@ -126,7 +128,9 @@ def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_specia
         rows=rows,
         notes=(note, RunNote(NoteReason.OTHER, "A warning")),
     )
-    result = result_of(Rescued(ending, "", message, sweeps=(RunResult(state, ending),)), largest=())
+    result = result_of(
+        RescueOutcome(ending, "", message, runs=(RunResult(state, ending),)), largest=()
+    )
     _finish(result, "table")
     told = "".join(capsys.readouterr())
     assert (told.count("NOSPACE"), "OUTCOME" in told) == (1, bool(reason))
@@ -175,11 +179,11 @@ class Counted:
     async def _many_leases(self, _connection: object) -> str:
         return self.leases
 
-    async def look(self) -> Findings:
-        return Findings(full=("etcd-0",))
+    async def preview(self) -> RescuePreview:
+        return RescuePreview(members_with_nospace=("etcd-0",))
 
-    async def carry_out(self, _keep: float) -> Rescued:
-        return Rescued(self.ending, "Reason", "This is how it ended")
+    async def carry_out(self, _keep: float) -> RescueOutcome:
+        return RescueOutcome(self.ending, "Reason", "This is how it ended")
 
     @asynccontextmanager
     async def _reading(self, *_: object) -> AsyncIterator[ClusterReading]:
@@ -301,7 +305,7 @@ def test_a_file_above_its_quota_is_not_said_to_take_writes(file, quota, takes) -
     row = MemberRow(
         name="etcd-0", member_id=1, db_size_before=file << 20, quota_bytes=quota and quota << 20
     )
-    told = _not_armed(Findings(rows=(row,)), "--profile=k3s")
+    told = _not_armed(RescuePreview(rows=(row,)), "--profile=k3s")
     assert ("takes writes" in told, "diagnose --profile=k3s" in told) == (takes, not takes)
     assert ("The next write arms it" in told) == (file > 128 and not takes)
 
@@ -316,7 +320,9 @@ def test_the_plan_begins_with_the_alarm_if_all_files_have_room(capsys, sizes, fi
         for size in sizes
     )
     show_plan(
-        Findings(full=("m73",), head=54, compacted=1, rows=rows),
+        RescuePreview(
+            members_with_nospace=("m73",), head_revision=54, compacted_revision=1, rows=rows
+        ),
         0.0,
         share=HEADROOM_LIMIT,
         brake_step="",

@@ -24,7 +24,7 @@ def model(etcdmaint, monkeypatch):
 @pytest.fixture
 def show_log(model, monkeypatch):
     """Show a raft log of large entries: this one at the second member, and an empty one elsewhere."""
-    monkeypatch.setattr(log_warning, "read_entry", AsyncMock(return_value=1 << 20))
+    monkeypatch.setattr(log_warning, "read_bytes_per_revision", AsyncMock(return_value=1 << 20))
     read = metrics_finder.read_metrics
 
     def show(log):

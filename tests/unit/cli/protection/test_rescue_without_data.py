@@ -12,7 +12,7 @@ from etcdmaint.cli.protection.rescue_report import refused, result_of
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.errors import TLSFailed
-from etcdmaint.protection.rescue.rescue import Findings, Rescued
+from etcdmaint.protection.rescue.rescue import RescueOutcome, RescuePreview
 from tests.unit.cli.modelled_etcd import ModelledEtcd
 from tests.unit.health.observations import status
 
@@ -58,7 +58,7 @@ def test_an_etcd_that_exits_after_the_plan_leads_to_diagnose(model, monkeypatch)
 )
 def test_only_silence_leads_to_diagnose(reason, is_named):
     result = result_of(
-        Rescued(RunOutcome.FAILED, reason, "it failed"), flags="--profile=k3s", largest=()
+        RescueOutcome(RunOutcome.FAILED, reason, "it failed"), flags="--profile=k3s", largest=()
     )
     assert (WITH_PROFILE in result.advice) == is_named
 
@@ -77,6 +77,6 @@ def test_a_member_that_is_left_alone_leads_to_diagnose():
 @pytest.mark.parametrize(("head", "is_empty"), [(1, True), (2, False)])
 def test_only_an_etcd_that_was_never_written_is_called_empty(head, is_empty):
     """Keys that were too many to count are given as 0 too."""
-    told = _not_armed(Findings(head=head, live_keys=0), "")
+    told = _not_armed(RescuePreview(head_revision=head, live_keys=0), "")
     assert ("is empty" in told, "--data-dir" in told) == (is_empty, is_empty)
     assert "nothing to rescue" in told

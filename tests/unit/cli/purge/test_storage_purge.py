@@ -17,8 +17,8 @@ from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Rejected, Unavailable
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.objects.labels import parse_selector
-from etcdmaint.purge.deletion.api_deleter import Deleter
-from etcdmaint.purge.outline import outline_of
+from etcdmaint.purge.deletion.api_deleter import ApiDeleter
+from etcdmaint.purge.outline import deletion_metadata_of
 from etcdmaint.purge.safety.dependents import Dependents
 from etcdmaint.purge.selection import PurgeFilter, PurgeMatch, Selection, is_written_on_deletion
 from etcdmaint.storage.object_reader import ObjectReader
@@ -89,7 +89,7 @@ def test_age_is_by_the_api_servers_clock_and_a_writer_may_be_the_owner() -> None
         b'{"metadata":{"creationTimestamp":"2026-01-01T00:00:00Z",'
         b'"ownerReferences":[{"kind":"Scan","name":"s"}]}}'
     )
-    outline = outline_of(at, value)
+    outline = deletion_metadata_of(at, value)
     assert Selection(writer="Scan/s").selects(at, outline)
     assert not Selection(writer="Scan").selects(at, outline)
     assert Selection(older_than=60.0, now=START + timedelta(seconds=61)).selects(at, outline)
@@ -143,7 +143,7 @@ def delete(
     answer: Callable[[str, int], dict[str, Any] | KubeError], names: list[str]
 ) -> tuple[Purged, Answering]:
     api, result = Answering(answer), Purged("configmaps", dry_run=False, matched=len(names))
-    deleter = Deleter(api, CONFIG_MAPS, FakeClock(), 100, result)  # type: ignore[arg-type]  # all that it asks
+    deleter = ApiDeleter(api, CONFIG_MAPS, FakeClock(), 100, result)  # type: ignore[arg-type]  # all that it asks
     asyncio.run(deleter.delete([(Location("", "configmaps", "shop", name), 7) for name in names]))
     return result, api
 
@@ -233,7 +233,7 @@ def test_the_dependents_that_are_written_are_found_through_any_number_of_owners(
         return entry(f"/registry/{path}".encode(), json.dumps({"metadata": metadata}).encode())
 
     found = Dependents("CronJob", "", ObjectReader(Keyspace()))
-    found.take(
+    found.add_entries(
         [
             stored("jobs/shop/job", "CronJob/nightly"),
             stored("pods/shop/pod", "Job/job"),
@@ -248,6 +248,6 @@ def test_the_dependents_that_are_written_are_found_through_any_number_of_owners(
             entry(b"/registry/secrets/shop/sealed", b"k8s:enc:aesgcm:v1:k:xxxx"),
         ]
     )
-    written = found.written_after(Location("batch", "cronjobs", "shop", "nightly"))
+    written = found.rewritten_dependents_of(Location("batch", "cronjobs", "shop", "nightly"))
     assert sorted(each.uid for each in written) == ["held", "pod", "shared"]
-    assert (found.unread, len(found.unread_pods)) == (2, 1)
+    assert (found.unreadable_count, len(found.unreadable_pod_sizes)) == (2, 1)

@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import Evidence, Facts
 from etcdmaint.diagnosis.measuring.in_etcd import with_deletion_in_etcd
-from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL
 from tests.unit.storage.fake_etcd import FakeEtcd
@@ -79,9 +79,9 @@ async def test_a_custom_resource_stays_with_its_hooks(objects, is_deletable):
 @pytest.mark.parametrize(
     ("most", "prefix"),
     [
-        (Evidence("pods", kin=Kin(90, phases=("Failed",))), "/registry"),
+        (Evidence("pods", kin=Subgroup(90, finished_phases=("Failed",))), "/registry"),
         (Evidence("/tenant/events"), "/tenant"),
-        (Evidence("pods", kin=Kin(90, owner="Deployment/web")), None),
+        (Evidence("pods", kin=Subgroup(90, owner="Deployment/web")), None),
         (Evidence("services"), None),
     ],
 )

@@ -18,7 +18,7 @@ from etcdmaint.diagnosis.measuring.reported import with_reported
 from etcdmaint.diagnosis.model.pace import Pace
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.identity import ClusterIdentity
-from etcdmaint.protection.brakes.flood import Flood, Source
+from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
 from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, member
 from tests.unit.diagnosis.drawn import USUAL, WAYS
 
@@ -98,7 +98,7 @@ def reported(facts, message, **status):
 
 
 def sentence(*source, **more):
-    return Flood(Source(*source, **more), MIB, 1100 * MIB, 2048 * MIB).describe()
+    return Flood(FloodOrigin(*source, **more), MIB, 1100 * MIB, 2048 * MIB).describe()
 
 
 def brakes(facts):

@@ -35,8 +35,8 @@ from etcdmaint.health.consistency import Difference
 from etcdmaint.health.identity import ClusterIdentity
 from etcdmaint.health.versions import find_hazards
 from etcdmaint.host.installers import INSTALLER_BY_PROFILE
-from etcdmaint.purge.candidates.disposal import Disposal
-from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.purge.candidates.disposal import DisposableShare
+from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.purge.candidates.submitters import ARGO, TEKTON, Submitter, WorkflowRuns
 from etcdmaint.purge.candidates.undeletable import Undeletable
 from etcdmaint.storage.object_reader import ObjectReader
@@ -101,7 +101,7 @@ RELEASES = Evidence("secrets", "shop", "", "helm", 4000, 1700 * MIB, 94)
 EVENTS = Evidence(
     "events", "batch", "", "node-maker", 2_000_000, 1900 * MIB, 95, may_have_finalizers=False
 )
-_EVICTED = Kin(99, "Deployment/web", ("Failed",), "web-6b8d7-", "shop")
+_EVICTED = Subgroup(99, "Deployment/web", ("Failed",), "web-6b8d7-", "shop")
 EVICTED = Evidence(
     "pods",
     "shop",
@@ -111,7 +111,7 @@ EVICTED = Evidence(
     1700 * MIB,
     95,
     kin=_EVICTED,
-    disposal=Disposal(100),
+    disposal=DisposableShare(100),
     may_have_finalizers=False,
 )
 WORKFLOWS = replace(
@@ -119,8 +119,8 @@ WORKFLOWS = replace(
     resource="workflows.argoproj.io",
     writer="workflow-controller",
     objects=20_000,
-    kin=Kin(99, "", ("Succeeded",), "import-", "shop"),
-    disposal=Disposal(100, "OpenAPI-Generator"),
+    kin=Subgroup(99, "", ("Succeeded",), "import-", "shop"),
+    disposal=DisposableShare(100, "OpenAPI-Generator"),
     runs=WorkflowRuns(ARGO, (Submitter("workflows.argoproj.io", manager="OpenAPI-Generator"),)),
 )
 _TRIGGERED = Submitter(
@@ -585,7 +585,7 @@ def test_where_a_defragmentation_suffices_only_disposable_runs_are_deleted_after
     percent, purges
 ):
     facts = SCENES["little-room-beside-finished-runs"]
-    runs = replace(facts.largest[0], disposal=Disposal(percent, "OpenAPI-Generator"))
+    runs = replace(facts.largest[0], disposal=DisposableShare(percent, "OpenAPI-Generator"))
     first, *later = conclude(replace(facts, largest=(runs,)), 1.0).plan.steps
     assert first.command.startswith("etcdmaint defrag")
     assert any("storage purge" in each.command for each in later) is purges

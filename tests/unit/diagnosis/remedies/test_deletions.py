@@ -10,9 +10,9 @@ from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.facts import Evidence, Facts, Role
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
-from etcdmaint.purge.candidates.disposal import disposal_by_references
-from etcdmaint.purge.candidates.kin import Kin, SampledObject
-from etcdmaint.purge.outline import outline_of
+from etcdmaint.purge.candidates.disposal import disposable_share_by_references
+from etcdmaint.purge.candidates.kin import SampledObject, Subgroup
+from etcdmaint.purge.outline import deletion_metadata_of
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL, MIB, member
 from tests.unit.storage.versioned_etcd import VersionedEtcd
@@ -168,7 +168,7 @@ def request(number, certificate):
             "conditions": [{"type": "Ready", "status": "True", "reason": "Issued"}],
         },
     }
-    return SampledObject(at, 1000, outline_of(at, json.dumps(value).encode()))
+    return SampledObject(at, 1000, deletion_metadata_of(at, json.dumps(value).encode()))
 
 
 @pytest.mark.parametrize(("certificates", "is_named"), [(3, True), (30, False)])
@@ -180,8 +180,10 @@ def test_old_requests_get_a_limit_and_their_few_certificates_are_named(
     definition = Location(
         "apiextensions.k8s.io", "customresourcedefinitions", "", "certificates.cert-manager.io"
     )
-    disposal = disposal_by_references(sample, {definition: sample[0].outline}, releases=None)
-    kin = Kin(99, phases=("Issued",), owner_group="cert-manager.io")
+    disposal = disposable_share_by_references(
+        sample, {definition: sample[0].deletion_metadata}, releases=None
+    )
+    kin = Subgroup(99, finished_phases=("Issued",), owner_api_group="cert-manager.io")
     orders = Evidence("orders.acme.cert-manager.io", "web", "", "", 900, 44 * MIB, 49, kin=kin)
     requests = replace(orders, resource="certificaterequests.cert-manager.io", disposal=disposal)
     largest = (orders, requests) if is_order_first else (requests, orders)

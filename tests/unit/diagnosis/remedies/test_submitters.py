@@ -19,7 +19,7 @@ from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.identity import ClusterIdentity
-from etcdmaint.purge.candidates.kin import Kin
+from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.cli.conftest import _expected_prefix as _expected_prefix
 from tests.unit.cli.conftest import etcdmaint as etcdmaint
@@ -491,7 +491,7 @@ def test_without_a_sample_the_controller_is_known_by_its_name(resource, writer, 
     ],
 )
 def test_cert_manager_is_left_running(owner, group, words):
-    kin = Kin(99, owner, ("Issued",), owner_group=group)
+    kin = Subgroup(99, owner, ("Issued",), owner_api_group=group)
     requests = "certificaterequests.cert-manager.io"
     most = Evidence(requests, "etl", "", "cert-manager-issuer", 500, 98 * MIB, 99, kin=kin)
     facts = replace(FACTS, alarms=FULL, live=99 * MIB, old=0, largest=(most,), kubernetes=True)

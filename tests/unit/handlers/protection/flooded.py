@@ -23,7 +23,7 @@ from etcdmaint.handlers.protection.floods import ConnectionFloods
 from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Unavailable
 from etcdmaint.kube.leases import LeaseTiming
-from etcdmaint.protection.early_compaction.growth import Growth
+from etcdmaint.protection.early_compaction.growth import GrowthTracker
 from etcdmaint.storage.usage import file_bytes
 from tests import floods
 from tests.floods import QUOTA
@@ -129,7 +129,9 @@ class World:
         self.etcd, self.outcome = Etcd(strands), floods.Outcome()
         self.brakes, self.events, self.lapse_until, self.slowed = {}, [], -1.0, 1
         self.sampler = SimpleNamespace(sizes={}, alarms=frozenset())
-        self.protector = SimpleNamespace(sampler=self.sampler, pause=1.0, stranded=0)
+        self.protector = SimpleNamespace(
+            sampler=self.sampler, seconds_until_next_sample=1.0, unusable_free_bytes=0
+        )
         self.seconds = self.chance.choice([60, 600])
         names = {"name": "etcd", "namespace": "kube-system", "uid": "1"}
         self.connection = {"metadata": names}
@@ -178,8 +180,11 @@ class World:
         status = SimpleNamespace(db_size=etcd.file, db_size_in_use=etcd.in_use, errors=())
         status.header = Header(1, 1, len(etcd.log) - 1)
         self.growth.add(self.time, status, QUOTA)
-        self.protector.pause, self.protector.stranded = self.growth.pause(15), self.growth.scattered
-        self._sample_at = self.time + self.protector.pause
+        self.protector.seconds_until_next_sample, self.protector.unusable_free_bytes = (
+            self.growth.seconds_until_next_sample(15),
+            self.growth.unusable_free_bytes,
+        )
+        self._sample_at = self.time + self.protector.seconds_until_next_sample
 
     def _write(self, state):
         writer, requests, stored, _ = state
@@ -321,7 +326,7 @@ class World:
         )
         protected = SimpleNamespace(etcd=etcd, protector=self.protector)
         protection = SimpleNamespace(protected=lambda _: protected, condition_of=lambda _: None)
-        self.growth, self._sample_at, self.protector.stranded = Growth(), 0.0, 0
+        self.growth, self._sample_at, self.protector.unusable_free_bytes = GrowthTracker(), 0.0, 0
         self.controller = ConnectionFloods(deps, protection)
         self.watched = self.controller.on_update(self.connection)
 

@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.handlers.protection.brake_tests import BrakeTests
 from etcdmaint.protection.brakes.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
-from etcdmaint.protection.brakes.flood import Flood, Source
+from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
 from tests.unit.clock import START
 
 
@@ -22,8 +22,8 @@ async def test_growth_counts_only_against_a_brake_that_is_enforced(is_enforced, 
         is_enforced=AsyncMock(return_value=is_enforced),
     )
     tests = BrakeTests()
-    tests.begin(scope, Flood(Source("secrets"), 30, 0, 10_000), 0, 0)
+    tests.begin(scope, Flood(FloodOrigin("secrets"), 30, 0, 10_000), 0, 0)
     for now in 5, 10:
-        watch = SimpleNamespace(gained=Mock(return_value=30 * now))
+        watch = SimpleNamespace(bytes_gained_in=Mock(return_value=30 * now))
         await tests.update(watch, brakes, {}, now)
     assert tests.results("secrets") == {scope: result}

@@ -16,9 +16,9 @@ async def test_a_burst_outlasts_an_update_of_the_connection_unless_that_ends_ear
     controller = ConnectionProtection(world.deps, ConnectionIntervals())
     controller._step = AsyncMock(return_value=(0, Condition(True, "Protected", "")))
     it = controller.on_update(obj)
-    it.protector = Mock(urgent=False)
+    it.protector = Mock(is_quota_near=False)
     await controller.reconcile(it)
-    it.protector.urgent = True
+    it.protector.is_quota_near = True
     controller.on_update(obj)
     assert controller.holds_burst(it.ref.key)
     obj["spec"]["quotaProtection"] = {"rescue": True}

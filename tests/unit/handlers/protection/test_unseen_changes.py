@@ -36,12 +36,12 @@ async def test_protection_reads_its_object_first_and_needs_no_answer(change, mon
     monkeypatch.setattr(world, "find", AsyncMock(return_value=it.etcd.target))
     CHANGES[change](world.api, world.api.objects[KEY])
     sampler = Mock(sizes={0: Mock()})
-    early = prevention.Prevention(it.protector._deps, sampler, it.protector._fuse)
-    early.compactor = Mock(hold_round=AsyncMock(return_value=False))
+    early = prevention.EarlyCompactionDriver(it.protector._deps, sampler, it.protector._log_guard)
+    early.compactor = Mock(start_compaction=AsyncMock(return_value=False))
     await early._run(Mock(members=()), it.etcd.target, 5, 0)
     rescues = not (await it.protector._deps.environment.look()).pause_message
     goes_on = change == "nothing" or change.startswith("API")
-    assert (early.compactor.hold_round.called, rescues) == (goes_on, goes_on)
+    assert (early.compactor.start_compaction.called, rescues) == (goes_on, goes_on)
 
 
 async def test_a_regular_compaction_reads_the_pause_first():
@@ -66,7 +66,7 @@ async def test_a_replica_whose_rescue_is_refused_reads_the_member_list_again():
         step=AsyncMock(return_value=1.0),
         condition=Condition(False, "Learner", ""),
         sampler=Mock(sizes=dict.fromkeys(cluster.members), alarms={"NOSPACE"}),
-        urgent=False,
+        is_quota_near=False,
         incidents=(),
     )
     for _ in range(10):

@@ -15,7 +15,7 @@ from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.runtime.precedence import LONGEST_WAIT
 from etcdmaint.health.measurement import Measurement, unreachable
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.protector import AllowedActions
 from tests.unit.observability.replica import Replica, stamp
 
 REF = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
@@ -30,7 +30,7 @@ class Starved(Replica):
         super().__init__(monkeypatch)
         self.rescuer = self.track(self.protections[0], "other").protector = Mock(is_rescuing=True)
         self.contender = self.track(self.contenders[0])
-        self.protected.allowed = Protection(rescue=True)
+        self.protected.allowed = AllowedActions(rescue=True)
         self.protected.etcd.error = SILENT
         self.set_policy(when={})
         now = self.track(self.runs, "now", spec=REF)
@@ -94,7 +94,7 @@ def test_an_etcd_that_fell_silent_in_a_burst_is_dialled(replica):
 
 def test_nothing_waits_for_an_etcd_that_protection_last_saw_full(replica):
     replica.protector.sampler.alarms = frozenset({AlarmKind.NOSPACE})
-    replica.protector.unreachable(Condition(False, SILENT.reason, ""))
+    replica.protector.note_unreachable(Condition(False, SILENT.reason, ""))
     assert replica.waiting() == set()
 
 
@@ -117,7 +117,7 @@ async def test_nothing_waits_for_an_etcd_that_was_last_measured_full(replica):
     ],
 )
 def test_nothing_waits_for_an_etcd_that_only_its_policy_would_heal(replica, policy, waiting):
-    replica.protected.allowed = Protection()
+    replica.protected.allowed = AllowedActions()
     replica.set_policy(**policy)
     assert replica.waiting() == waiting
 
@@ -140,7 +140,7 @@ async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replic
     monitor = replica.protected.etcd
     monitor._deps = Mock(clock=replica.operator._clock, clusters=AsyncMock())
     acquire = monitor._deps.connections.acquire = AsyncMock(side_effect=SILENT)
-    await replica.protections[0]._step(replica.protected, Protection(rescue=True))
+    await replica.protections[0]._step(replica.protected, AllowedActions(rescue=True))
     assert acquire.call_args.kwargs == {"own_dial": is_full}
 
 

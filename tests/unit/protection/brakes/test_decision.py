@@ -9,7 +9,7 @@ import pytest
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.protection.brakes.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
 from etcdmaint.protection.brakes.decision import BrakeAction, BrakeInputs, decide
-from etcdmaint.protection.brakes.flood import Flood, Source
+from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
 from etcdmaint.storage.footprint import ByteRange
 
 PERCENT, REPORTS = 1000, "reports.example.com"
@@ -17,7 +17,7 @@ WAIT, FIND_USER, TRY, SET, RENEW, WITHDRAW = BrakeAction
 RUNNING, WENT_ON, STOPPED, CAME_BACK = BrakeTestResult
 NARROW = BrakeScope(REPORTS, "scanner", manager="trivy")
 WIDE = replace(NARROW, namespace="")
-SECRETS = Source("secrets", "scanner")
+SECRETS = FloodOrigin("secrets", "scanner")
 SYNC, WRITER = (BrakeScope("secrets", "scanner", user) for user in ("sync", "writer"))
 USERS = "sync", "writer"
 
@@ -25,18 +25,20 @@ USERS = "sync", "writer"
 def seen(live=86, stranded=0, *, doubt=0, rate=0.2, added=20, source=None, braked=(), **more):
     """Shares of the quota in percent, and a second. The flood's objects take 0.1 % each."""
     quota, most = 100 * PERCENT, round(live * PERCENT) + 1
-    source = source or Source(REPORTS, "scanner", "trivy")
+    source = source or FloodOrigin(REPORTS, "scanner", "trivy")
     flood = Flood(source, rate * PERCENT, most, quota, added * PERCENT, 0, 100)
     end, automatic = datetime.now(UTC), more.pop("automatic", True)
     brakes = [Brake("b", scope, end, automatic=automatic) for scope in braked]
-    given = {"flood": flood, "is_growing": True, "brakes": brakes, "takeover": 163} | more
+    given = {"flood": flood, "is_growing": True, "brakes": brakes, "takeover_seconds": 163} | more
     return BrakeInputs(
         quota, ByteRange(0, most - doubt * PERCENT, most), stranded * PERCENT, **given
     )
 
 
 def ending(*shares, stored=20):
-    return seen(*shares, flood=None, braked=[NARROW], ending={NARROW: stored * PERCENT})
+    return seen(
+        *shares, flood=None, braked=[NARROW], bytes_by_expiring_scope={NARROW: stored * PERCENT}
+    )
 
 
 def secrets(*shares, **more):
@@ -45,11 +47,11 @@ def secrets(*shares, **more):
 
 def moved(manager, users):
     braked = [BrakeScope(REPORTS, "a", "", manager)]
-    return seen(source=Source(REPORTS, "b", manager), braked=braked, users=users)
+    return seen(source=FloodOrigin(REPORTS, "b", manager), braked=braked, users=users)
 
 
 def full(*shares, **more):
-    return seen(*shares, rate=math.inf, is_full=True, **more)
+    return seen(*shares, rate=math.inf, nospace_armed=True, **more)
 
 
 WHEN_THE_OTHERS_NEED_IT = {
@@ -67,11 +69,15 @@ WHEN_THE_OTHERS_NEED_IT = {
     "so is a flood that has stopped": (seen(95, is_growing=False), WAIT, "need the room"),
     "and one that may not be braked": (seen(95, obstacle="It was lifted."), WAIT, "It was lifted."),
     "keys that are no objects cannot be": (
-        seen(source=Source("/a/", "a", is_object=False)),
+        seen(source=FloodOrigin("/a/", "a", is_object=False)),
         WAIT,
         "",
     ),
-    "Leases never are": (seen(source=Source("leases.coordination.k8s.io", "a", "b")), WAIT, ""),
+    "Leases never are": (
+        seen(source=FloodOrigin("leases.coordination.k8s.io", "a", "b")),
+        WAIT,
+        "",
+    ),
     "a brake is renewed while room is short": (ending(80, 5), RENEW, NARROW),
     "also if a new sample is a little lower": (ending(83), RENEW, NARROW),
     "not while the writer could go on": (ending(82), WAIT, ""),
@@ -79,7 +85,7 @@ WHEN_THE_OTHERS_NEED_IT = {
 }
 AS_NARROW_AS_THE_EVIDENCE = {
     "a writer in many namespaces is braked in all": (
-        seen(source=Source(REPORTS, "", "trivy")),
+        seen(source=FloodOrigin(REPORTS, "", "trivy")),
         SET,
         WIDE,
     ),
@@ -115,12 +121,12 @@ A_USER_IS_AN_EXPERIMENT = {
     "not far ahead": (secrets(70), WAIT, "need the room"),
     "not for a flood that has paused": (secrets(is_growing=False), WAIT, "need the room"),
     "not where the namespace is enough": (
-        seen(source=Source(REPORTS, "a")),
+        seen(source=FloodOrigin(REPORTS, "a")),
         SET,
         BrakeScope(REPORTS, "a"),
     ),
     "not for a slow flood that has moved on": (
-        seen(89, rate=0.01, source=Source(REPORTS, "b"), braked=[BrakeScope(REPORTS, "a")]),
+        seen(89, rate=0.01, source=FloodOrigin(REPORTS, "b"), braked=[BrakeScope(REPORTS, "a")]),
         SET,
         BrakeScope(REPORTS, "b"),
     ),
@@ -186,7 +192,7 @@ def test_the_decision(case):
 
 @pytest.mark.parametrize(("takeover", "action"), [(163, WAIT), (600, SET)])
 def test_a_longer_lease_brakes_a_slow_flood_earlier(takeover, action):
-    assert decide(seen(86, rate=0.03, takeover=takeover)).action is action
+    assert decide(seen(86, rate=0.03, takeover_seconds=takeover)).action is action
 
 
 @pytest.mark.parametrize(
@@ -195,6 +201,13 @@ def test_a_longer_lease_brakes_a_slow_flood_earlier(takeover, action):
 def test_large_objects_are_braked_while_their_compaction_has_room(size, live, action):
     """At 2 GiB, one compaction grows the file by 5 % of the quota at 200 KB, and by up to 17 % at 1 MB."""
     quota, used = 2 << 30, int(live * (2 << 30))
-    flood = Flood(Source(REPORTS, "scanner", "trivy"), 10**6, used, quota, used / 2, mean=size)
+    flood = Flood(
+        FloodOrigin(REPORTS, "scanner", "trivy"),
+        10**6,
+        used,
+        quota,
+        used / 2,
+        mean_object_bytes=size,
+    )
     observed = BrakeInputs(quota, ByteRange(used, used, used), flood=flood, is_growing=True)
     assert decide(observed).action is action

@@ -13,7 +13,13 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.protection.brakes import braking
 from etcdmaint.protection.brakes.creators import _requests_in
-from etcdmaint.protection.brakes.flood import Change, Flood, Inflow, Source, source_of
+from etcdmaint.protection.brakes.flood import (
+    Flood,
+    FloodOrigin,
+    KeyChange,
+    ResourceGrowth,
+    source_of,
+)
 from etcdmaint.protection.brakes.late_brake import FloodSize, disarm_limit, latest_source
 from tests.sampling import soak
 
@@ -24,15 +30,15 @@ NARROW = BrakeScope(REPORTS, "scanner", manager="trivy")
 
 def watch(net_objects, *, seconds, sees_deletions=True, churn=0):
     """Look once a step at a tenth of the changes. Return the inflow, the time, and the number of counts."""
-    inflow, objects, counts = Inflow(REPORTS, b"", QUOTA, is_object=True), 50_000, 0
+    inflow, objects, counts = ResourceGrowth(REPORTS, b"", QUOTA, is_object=True), 50_000, 0
     for step, net in enumerate(net_objects, start=1):
         created, deleted = churn + max(net, 0), churn + max(-net, 0)
         objects += net
-        seen = [Change("scanner", "trivy", SIZE)] * (created // 10)
-        seen += [Change("scanner", "", 0)] * (deleted // 10 * sees_deletions)
+        seen = [KeyChange("scanner", "trivy", SIZE)] * (created // 10)
+        seen += [KeyChange("scanner", "", 0)] * (deleted // 10 * sees_deletions)
         inflow.add(step * seconds, seen, 10)
         if inflow.needs_count(step * seconds):
-            inflow.count(step * seconds, objects)
+            inflow.correct_by_count(step * seconds, objects)
             counts += 1
     return inflow, step * seconds, counts
 
@@ -40,11 +46,11 @@ def watch(net_objects, *, seconds, sees_deletions=True, churn=0):
 @pytest.mark.parametrize("seconds", [1, 60, 1800])
 def test_a_flood_is_proven_at_any_pace_with_few_counts_and_ends_when_it_stops(seconds):
     inflow, now, counts = watch([1100] * 35, seconds=seconds)
-    assert inflow.rate(now) == pytest.approx(1100 * SIZE / seconds, rel=0.05)
+    assert inflow.proven_bytes_per_second(now) == pytest.approx(1100 * SIZE / seconds, rel=0.05)
     assert inflow.is_growing(now)
     assert counts <= 10
     assert not inflow.is_growing(now + 6 * seconds)
-    assert not inflow.rate(now + 61 + 4 * seconds)
+    assert not inflow.proven_bytes_per_second(now + 61 + 4 * seconds)
 
 
 @pytest.mark.parametrize("seed", [0, 16, *soak(*range(1, 16), 17, 18, 19)])
@@ -53,7 +59,7 @@ def test_objects_that_only_replace_others_are_no_flood(seed, sees_deletions):
     chance = random.Random(seed)
     swings = [net for _ in range(50) for size in [chance.randrange(1000)] for net in (size, -size)]
     inflow, now, _ = watch(swings, seconds=10, churn=2000, sees_deletions=sees_deletions)
-    assert not inflow.rate(now)
+    assert not inflow.proven_bytes_per_second(now)
 
 
 @pytest.mark.parametrize(
@@ -61,18 +67,18 @@ def test_objects_that_only_replace_others_are_no_flood(seed, sees_deletions):
 )
 def test_only_a_flood_that_consists_of_large_objects_needs_room_for_copies(writer, objects, large):
     inflow, now, _ = watch([1100] * 10, seconds=10)
-    inflow.add(now, [Change("scanner", writer, 10**6)] * objects, 1)
-    inflow.add(now, [Change("shop", "trivy", 100)] * 100, 1)
-    assert inflow.flood(now, 0).copied == large * 360 * 10**6
+    inflow.add(now, [KeyChange("scanner", writer, 10**6)] * objects, 1)
+    inflow.add(now, [KeyChange("shop", "trivy", 100)] * 100, 1)
+    assert inflow.flood(now, 0).bytes_copied_by_compaction == large * 360 * 10**6
 
 
 def test_growth_that_takes_a_week_is_left_to_the_forecast():
     inflow, now, _ = watch([1100] * 10, seconds=7 * 864)
-    assert not inflow.rate(now)
+    assert not inflow.proven_bytes_per_second(now)
 
 
 def spread(writer, namespaces=("a", "b", "c")):
-    return [Change(namespace, writer, SIZE) for namespace in namespaces for _ in range(10)]
+    return [KeyChange(namespace, writer, SIZE) for namespace in namespaces for _ in range(10)]
 
 
 @pytest.mark.parametrize(
@@ -80,7 +86,7 @@ def spread(writer, namespaces=("a", "b", "c")):
     [
         (
             REPORTS,
-            spread("trivy", ["scanner"]) + [Change("shop", "shop", 100)] * 99,
+            spread("trivy", ["scanner"]) + [KeyChange("shop", "shop", 100)] * 99,
             NARROW,
             False,
         ),
@@ -105,22 +111,26 @@ def test_a_brake_is_as_narrow_as_the_evidence(resource, creations, scope, needs_
 
 def scope_after(steps):
     """Each step is a list of changes, all of which are seen."""
-    inflow, objects = Inflow(REPORTS, b"", QUOTA, is_object=True), 0
+    inflow, objects = ResourceGrowth(REPORTS, b"", QUOTA, is_object=True), 0
     for now, changes in enumerate(steps):
         objects += sum(1 if each.size else -1 for each in changes)
         inflow.add(now, changes, 1)
         if inflow.needs_count(now):
-            inflow.count(now, objects)
-    assert inflow.rate(now)
+            inflow.correct_by_count(now, objects)
+    assert inflow.proven_bytes_per_second(now)
     # The narrowest scope that is credited with a tenth of the quota.
     flood = inflow.flood(now, int(0.8 * QUOTA))
-    if flood.added >= QUOTA / 10:
+    if flood.added_bytes >= QUOTA / 10:
         return flood.source.scope
-    return replace(flood.source.scope, namespace="") if flood.added_anywhere >= QUOTA / 10 else None
+    return (
+        replace(flood.source.scope, namespace="")
+        if flood.added_bytes_in_all_namespaces >= QUOTA / 10
+        else None
+    )
 
 
 def half_a_percent(namespace, writer, first_key=0):
-    return [Change(namespace, writer, QUOTA // 2000, first_key + number) for number in range(10)]
+    return [KeyChange(namespace, writer, QUOTA // 2000, first_key + number) for number in range(10)]
 
 
 def test_a_writer_is_credited_only_with_what_it_has_added():
@@ -160,19 +170,19 @@ def test_a_rescue_blames_new_objects_only_if_they_are_most_of_the_latest_writes(
     created = [entry(b"new-%d" % number, 16_000, 1) for number in range(20)]
     history = [entry(b"old", 100_000, 7)] * 20
     deleted = [each._replace(value=b"", version=0) for each in created]
-    assert latest_source(created, Keyspace()) == Source(REPORTS, "scanner")
+    assert latest_source(created, Keyspace()) == FloodOrigin(REPORTS, "scanner")
     assert latest_source(created + history, Keyspace()) is None
     assert latest_source(created + deleted, Keyspace()) is None
     assert latest_source(created, Keyspace(b"/another")) is None
 
 
 def test_the_number_of_requests_names_no_user_if_a_few_objects_have_the_bytes():
-    assert source_of("secrets", spread("")).even
-    for others in (Change("b", "", 1), Change("a", "", -1)):
-        assert source_of("secrets", spread("", "a") + [others] * 90).even
+    assert source_of("secrets", spread("")).has_even_sizes
+    for others in (KeyChange("b", "", 1), KeyChange("a", "", -1)):
+        assert source_of("secrets", spread("", "a") + [others] * 90).has_even_sizes
     assert not source_of(
-        "secrets", [Change("a", "", 500)] * 90 + [Change("a", "", 10**6)] * 10
-    ).even
+        "secrets", [KeyChange("a", "", 500)] * 90 + [KeyChange("a", "", 10**6)] * 10
+    ).has_even_sizes
 
 
 def record(state):
@@ -207,10 +217,10 @@ IN_FORCE, LIFTED, WITHDRAWN = map(record, BrakeState)
     ],
 )
 def test_the_life_of_an_automatic_brake(records, ages, given, expected):
-    settings = {"seconds": 600, "listed": [REPORTS], "needed": True} | given
-    review = braking.review(records, list(map(brake, ages)), NOW, **settings)
+    settings = {"brake_seconds": 600, "listed": [REPORTS], "needed": True} | given
+    review = braking.review_brakes(records, list(map(brake, ages)), NOW, **settings)
     stored, renewed, deleted = expected
-    assert review == braking.Review(
+    assert review == braking.BrakeReview(
         tuple(stored), tuple(map(brake, renewed)), tuple(map(brake, deleted))
     )
 
@@ -261,5 +271,11 @@ def test_only_creations_in_the_scope_are_read_from_the_requests_of_an_api_server
 
 
 def test_a_compaction_copies_only_the_latest_objects_of_a_slow_writer():
-    slow, fast = (Flood(Source("reports"), rate, 0, 2 << 30, mean=10**6) for rate in (10**4, 10**7))
-    assert (slow.copied, fast.copied) == (9 * 10**6, 360 * 10**6)
+    slow, fast = (
+        Flood(FloodOrigin("reports"), rate, 0, 2 << 30, mean_object_bytes=10**6)
+        for rate in (10**4, 10**7)
+    )
+    assert (slow.bytes_copied_by_compaction, fast.bytes_copied_by_compaction) == (
+        9 * 10**6,
+        360 * 10**6,
+    )

@@ -10,8 +10,8 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.protection.brakes.flood_watch import (
     FloodWatch,
     changes_by_prefix,
-    fullest,
-    new_share,
+    fullest_member_sizes,
+    share_of_new_objects,
 )
 from etcdmaint.protection.brakes.late_brake import read_flood_size
 from etcdmaint.storage.footprint import ByteRange
@@ -74,7 +74,9 @@ def _one_member(monkeypatch):
 
 def test_the_member_nearest_to_its_own_quota_counts():
     sizes = [(900, 500, 1000), (85, 80, 100), (99, 10, 100), (2000, 2000, 0)]
-    assert fullest({number: MemberSizes(*each) for number, each in enumerate(sizes)}) == (
+    assert fullest_member_sizes(
+        {number: MemberSizes(*each) for number, each in enumerate(sizes)}
+    ) == (
         1,
         80,
         100,
@@ -96,20 +98,20 @@ async def test_a_flood_is_told_once_live_data_takes_half_of_the_quota(
     store = Store(objects)
     store.history = history
     watch = (await store.flood()).watch
-    is_growing = any(watch.grows(resource) for resource in watch.floods)
+    is_growing = any(watch.is_growing(resource) for resource in watch.floods)
     assert (store.reads.called, bool(watch.condition), is_growing) == (
         is_read,
         is_told,
         is_told,
     )
-    assert watch.grows(REPORTS) is is_told
+    assert watch.is_growing(REPORTS) is is_told
 
 
 async def test_a_flood_that_pauses_is_still_told_but_does_not_grow():
     store = await Store().flood()
     await store.step(20)
     assert store.watch.flood
-    assert not store.watch.grows(store.watch.flood.source.resource)
+    assert not store.watch.is_growing(store.watch.flood.source.resource)
 
 
 @pytest.mark.parametrize(
@@ -171,7 +173,7 @@ async def test_a_flood_is_counted_and_sampled_again_before_a_brake():
 @pytest.mark.parametrize(("is_close", "grew_at"), [(False, float("-inf")), (True, 2)])
 async def test_a_close_watch_asks_for_the_size_of_the_file(is_close, grew_at):
     store = await Store().flood(1)
-    store.watch.is_close = is_close
+    store.watch.reads_fresh_sizes = is_close
     store.etcd.status = AsyncMock(return_value=MemberSizes(QUOTA, QUOTA // 2, QUOTA))
     await store.step()
     await store.step()
@@ -215,7 +217,9 @@ async def test_the_objects_of_a_flood_count_as_they_were_seen_to_be_packed(monke
 
 
 async def test_a_flood_is_read_once_for_each_hundredth_of_the_quota():
-    assert (await Store().flood()).watch.pause == pytest.approx(QUOTA / 100 / len(VALUE), rel=0.1)
+    assert (await Store().flood()).watch.seconds_until_next_step == pytest.approx(
+        QUOTA / 100 / len(VALUE), rel=0.1
+    )
 
 
 async def test_a_flood_stays_known_among_very_many_resources():
@@ -224,13 +228,13 @@ async def test_a_flood_stays_known_among_very_many_resources():
         store.etcd.put(0, key_of(f"r{number}.example.com", "shop", "a"), b"x")
     await store.step(at_once=True)
     assert list(store.watch.floods) == [REPORTS]
-    assert not store.watch.gained(BrakeScope("r0.example.com"))
+    assert not store.watch.bytes_gained_in(BrakeScope("r0.example.com"))
 
 
 async def test_growth_is_known_by_resource_and_namespace():
     watch = (await Store().flood()).watch
     scopes = BrakeScope(REPORTS, "shop"), BrakeScope(REPORTS, "bank"), BrakeScope("secrets")
-    assert [watch.gained(scope) // len(VALUE) for scope in scopes] == [5, 0, 0]
+    assert [watch.bytes_gained_in(scope) // len(VALUE) for scope in scopes] == [5, 0, 0]
 
 
 @pytest.mark.parametrize(("manager", "writer"), [("trivy", "trivy"), ("secrets/name", "")])
@@ -246,9 +250,9 @@ def test_neither_updates_nor_deleted_objects_are_new():
     etcd = Store(4).etcd
     for key in etcd.keys:
         etcd.put(0, key, VALUE)
-    assert new_share(etcd.log[2:], KEYS) == pytest.approx(0.5, abs=0.05)
+    assert share_of_new_objects(etcd.log[2:], KEYS) == pytest.approx(0.5, abs=0.05)
     etcd.delete(0, etcd.keys[0])
-    assert new_share(etcd.log[2:], KEYS) == pytest.approx(0.375, abs=0.05)
+    assert share_of_new_objects(etcd.log[2:], KEYS) == pytest.approx(0.375, abs=0.05)
 
 
 @pytest.mark.parametrize(("namespace", "objects"), [("shop", 1), ("", 2)])

@@ -11,7 +11,7 @@ from etcdmaint.protection.brakes.brake_testing import (
     BrakeTestResult,
     is_test_brake,
 )
-from etcdmaint.protection.brakes.flood import Flood, Source
+from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
 from tests.unit.clock import START
 
 RUNNING, WENT_ON, STOPPED, CAME_BACK = BrakeTestResult
@@ -32,7 +32,7 @@ CASES = {
 @pytest.mark.parametrize("case", CASES)
 def test_the_result(case):
     looks, result = CASES[case]
-    trial = BrakeTest(Flood(Source("secrets"), 30, 0, 10_000), 0, 0)
+    trial = BrakeTest(Flood(FloodOrigin("secrets"), 30, 0, 10_000), 0, 0)
     for now, gained, (braked, enforced) in looks:
         trial.update(now, gained, braked=braked, enforced=enforced)
     assert trial.result is result

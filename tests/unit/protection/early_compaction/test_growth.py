@@ -9,13 +9,15 @@ from hypothesis import strategies as st
 
 from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction
 from etcdmaint.protection.early_compaction.decision import CompactionInputs, step_size
-from etcdmaint.protection.early_compaction.growth import Growth, Retention
+from etcdmaint.protection.early_compaction.growth import GrowthTracker, Retention
 from tests.unit.protection.early_compaction.planning import DEFAULT, QUOTA, status
 
 
 def size_of_step(growth, wanted, values, *, bulk=0, gains_little=False):
-    seen = CompactionInputs(DEFAULT, values=values, per_revision=1, gains_little=gains_little)
-    return step_size(growth, seen, growth.free, wanted, bulk)
+    seen = CompactionInputs(
+        DEFAULT, live_values=values, keys_per_revision=1, mostly_new_objects=gains_little
+    )
+    return step_size(growth, seen, growth.bytes_free_for_copies, wanted, bulk)
 
 
 @dataclass
@@ -32,7 +34,7 @@ def simulate(
     fills_in, *, live=0.05, takes=0.0, retention=DEFAULT, regular=math.inf, seconds=1800, begins=0.0
 ):
     """From `begins` on, write 100 revisions a second. A compaction frees its pages when it ends."""
-    growth, run, at, due = Growth(), Run(), 0.0, regular
+    growth, run, at, due = GrowthTracker(), Run(), 0.0, regular
     compacted = freed = key_revision = 0
     ends, early_since, regular_revision = 0.0, False, 0
     growth.compaction_seconds = takes
@@ -55,11 +57,13 @@ def simulate(
             due, early_since, regular_revision = due + regular, False, revision
         size = max(run.peak * QUOTA, used_at(at))
         growth.add(at, status(revision, used_at(at), size), QUOTA, obscured=running)
-        free = freed == compacted and not growth.leaves_the_round(retention, key_revision)
-        if free and (cut := growth.plan(retention, compacted)):
+        free = freed == compacted and not growth.should_wait_for_regular_round(
+            retention, key_revision
+        )
+        if free and (cut := growth.choose_goal(retention, compacted)):
             compacted, key_revision, ends, early_since = cut.revision, revision, at + takes, True
             run.kept.append(at - cut.at)
-        run.pauses.append(growth.pause(15))
+        run.pauses.append(growth.seconds_until_next_sample(15))
         at += min(run.pauses[-1], max(0.5, ends - at) if freed < compacted else math.inf)
     return run
 
@@ -83,33 +87,33 @@ def test_a_writer_within_the_published_rule_is_absorbed(live, takes, pace, begin
 
 
 def test_the_first_compaction_of_a_burst_is_not_spent_on_the_idle_time_before_it():
-    growth = Growth()
+    growth = GrowthTracker()
     growth.compaction_seconds = 12
     for at in (0, 15, 19, 23):
         growth.add(at, status(4000 + 100 * at, (0.55 + at / 120) * QUOTA), QUOTA)
-    assert growth.plan(DEFAULT, 0) is None
+    assert growth.choose_goal(DEFAULT, 0) is None
     growth.add(25, status(6500, (0.55 + 25 / 120) * QUOTA), QUOTA)
-    assert growth.plan(DEFAULT, 0).at == 15
+    assert growth.choose_goal(DEFAULT, 0).at == 15
 
 
 @pytest.mark.parametrize(("times", "cut"), [((0, *range(15, 22)), 15), (range(22), 11)])
 def test_a_burst_between_two_samples_does_not_wait_until_the_later_one_is_old(times, cut):
     """It fills etcd after 29 seconds. When the sample of second 15 is old enough, no step has room."""
-    growth = Growth()
+    growth = GrowthTracker()
     for at in times:
         growth.add(at, status(100 + 400 * at, (0.48 + 0.018 * at) * QUOTA), QUOTA)
-    assert growth.plan(Retention(10, 2), compacted=100).at == cut
+    assert growth.choose_goal(Retention(10, 2), compacted_revision=100).at == cut
 
 
 @pytest.mark.parametrize("pause", [0.49, 0.52, 0.55, 0.66])
 def test_a_steady_writer_does_not_make_every_decision_wait_for_the_next_sample(pause):
     """At each sample, another one is about to be ten seconds old."""
-    growth = Growth()
+    growth = GrowthTracker()
     growth.compaction_seconds = 0.4
     for number in range(int(16 / pause)):
         at = number * pause
         growth.add(at, status(100 + 200 * number, (0.5 + 0.018 * at) * QUOTA), QUOTA)
-    assert growth.plan(Retention(10, 2), compacted=100) is not None
+    assert growth.choose_goal(Retention(10, 2), compacted_revision=100) is not None
 
 
 def test_the_normal_history_is_kept_where_it_fits_beside_slow_compactions():
@@ -129,14 +133,14 @@ def test_slow_growth_that_nothing_compacts_is_stopped_with_room_to_spare():
 
 def test_far_from_the_quota_a_regular_compactor_has_time_to_win_after_each_round():
     """It loses its next round, and wins the one after. The rounds of other replicas count alike."""
-    growth = Growth()
+    growth = GrowthTracker()
     for at in range(0, 2000, 15):
         growth.add(at, status(2 + at, (0.85 + at * 1e-5) * QUOTA), QUOTA)
-    assert growth.plan(DEFAULT, 0) is not None
-    assert growth.leaves_the_round(DEFAULT, key_revision=1300)
-    assert not growth.leaves_the_round(DEFAULT, key_revision=1000)
+    assert growth.choose_goal(DEFAULT, 0) is not None
+    assert growth.should_wait_for_regular_round(DEFAULT, key_revision=1300)
+    assert not growth.should_wait_for_regular_round(DEFAULT, key_revision=1000)
     growth.add(2000, status(2002, 0.9 * QUOTA), QUOTA)
-    assert not growth.leaves_the_round(DEFAULT, key_revision=2002)
+    assert not growth.should_wait_for_regular_round(DEFAULT, key_revision=2002)
 
 
 def test_the_least_history_is_kept_even_if_etcd_fills_up():
@@ -153,32 +157,32 @@ def test_samples_come_faster_only_as_the_time_left_shrinks():
 
 
 def test_revisions_from_before_a_restore_are_not_compacted_to():
-    growth = Growth()
+    growth = GrowthTracker()
     for at, revision, share in [(0, 500, 0.1), (50, 900, 0.2), (100, 400, 0.5), (105, 950, 0.95)]:
         growth.add(at, status(revision, share * QUOTA), QUOTA)
-    assert growth.plan(DEFAULT, 0) is None
+    assert growth.choose_goal(DEFAULT, 0) is None
 
 
 def test_early_rounds_leave_a_regular_compactor_time_to_win_again():
-    run = simulate(1500, retention=Retention(75, 10, regular=300), seconds=3600)
+    run = simulate(1500, retention=Retention(75, 10, known_regular_interval=300), seconds=3600)
     assert 0 < len(run.kept) <= 3600 / 600
     assert min(run.kept) >= 300
 
 
 def test_pages_that_a_snapshot_holds_are_not_growth():
-    growth = Growth()
+    growth = GrowthTracker()
     for at in range(60):
         growth.add(
             at, status(2 + at, (0.7 + at / 300) * QUOTA), QUOTA, obscured=True, write_rate=100
         )
-    assert growth.rate == pytest.approx(100)
+    assert growth.bytes_per_second == pytest.approx(100)
 
 
 def test_free_pages_beside_which_the_file_grows_are_no_room():
-    growth = Growth()
+    growth = GrowthTracker()
     for at, used, size in [(0, 50, 88), (1, 51, 89), (2, 52, 90), (3, 40, 90), (4, 41, 90)]:
         growth.add(at, status(2 + at, used * QUOTA / 100, size * QUOTA / 100), QUOTA)
-    assert growth.time_left_at(QUOTA / 100) == pytest.approx(100 - 41 - 38)
+    assert growth.seconds_until_full_at(QUOTA / 100) == pytest.approx(100 - 41 - 38)
 
 
 @pytest.mark.parametrize(
@@ -196,7 +200,7 @@ def test_free_pages_beside_which_the_file_grows_are_no_room():
 def test_a_step_is_smaller_where_its_copies_do_not_fit_unless_etcd_fills_first(
     share, fills_in, size, step
 ):
-    growth = Growth()
+    growth = GrowthTracker()
     for at in (-10, 0):
         growth.add(at, status(1000 + 20 * at, (share + at / fills_in) * QUOTA), QUOTA)
     values = ValueSizes.from_size_counts([(size, 0.6 * QUOTA / size)])
@@ -206,7 +210,7 @@ def test_a_step_is_smaller_where_its_copies_do_not_fit_unless_etcd_fills_first(
 
 
 def test_no_step_is_small_enough_if_one_revision_may_have_deleted_too_much():
-    growth = Growth()
+    growth = GrowthTracker()
     growth.add(0, status(100, 0.85 * QUOTA), QUOTA)
     values = ValueSizes.from_size_counts([(100_000, 0.4 * QUOTA / 100_000)])
     assert [size_of_step(growth, 50, values, bulk=each) for each in (0, 4000)] == [50, 0]
@@ -215,8 +219,8 @@ def test_no_step_is_small_enough_if_one_revision_may_have_deleted_too_much():
 @pytest.mark.parametrize(("new_share", "is_cut"), [(0, False), (0.5, True), (1, False)])
 def test_history_between_new_objects_is_cut_while_their_copies_still_fit(new_share, is_cut):
     """A writer creates each object and updates it at once, as Helm does. It began a minute ago."""
-    growth = Growth()
-    growth.new_share = new_share
+    growth = GrowthTracker()
+    growth.new_object_share = new_share
     for at in range(61):
         growth.add(at, status(1000 + 25 * at, (0.587 + 0.0041 * at) * QUOTA), QUOTA)
-    assert (growth.plan(Retention(75, 10), 1000) is not None) is is_cut
+    assert (growth.choose_goal(Retention(75, 10), 1000) is not None) is is_cut

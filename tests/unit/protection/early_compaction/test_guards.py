@@ -10,17 +10,17 @@ from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.health.backups import BackupState
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.room.fit import ValueSizes
-from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.early_compaction import prevention
-from etcdmaint.protection.early_compaction.backend import Backends
+from etcdmaint.protection.early_compaction.backend import BackendMetrics
 from etcdmaint.protection.early_compaction.election import EarlyCompactor
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.protector import AllowedActions
 from etcdmaint.protection.raft_log_guard import RaftLogGuard
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, now, timeless
 from tests.unit.protection.protected import Protected
 
-EARLY = Protection(Retention(10, 5))
+EARLY = AllowedActions(Retention(10, 5))
 
 
 @pytest.fixture
@@ -39,7 +39,7 @@ def test_without_an_obstacle_it_compacts_once_the_last_compaction_has_ended(scen
 
 
 def test_it_does_not_compact_where_only_the_rescue_is_allowed(scene):
-    assert grow(scene, Protection(rescue=True)) == "Protected"
+    assert grow(scene, AllowedActions(rescue=True)) == "Protected"
     assert scene.compactions == []
 
 
@@ -107,7 +107,7 @@ def first_step(monkeypatch, values, **target):
 
 def test_a_step_must_fit_the_disks_during_a_backup_and_the_quota_if_none_is_known(monkeypatch):
     values = ValueSizes.from_size_counts([(MIB // 16, 20_000)])
-    monkeypatch.setattr(RaftLogGuard, "check", AsyncMock(return_value=None))
+    monkeypatch.setattr(RaftLogGuard, "check_before_compaction", AsyncMock(return_value=None))
     monkeypatch.setattr(prevention, "keys_per_revision", lambda *_: 100)
 
     def step_on(*quotas):
@@ -123,23 +123,25 @@ def test_a_step_must_fit_the_disks_during_a_backup_and_the_quota_if_none_is_know
 def test_values_that_no_sample_has_shown_count_as_the_largest(monkeypatch):
     largest = first_step(monkeypatch, ValueSizes.from_size_counts([(3 * MIB // 2, 1000)]))
     assert first_step(monkeypatch, ValueSizes()) == largest
-    monkeypatch.setattr(Contents, "is_sampled", True)
+    monkeypatch.setattr(ValueSizeCache, "is_sampled", True)
     assert first_step(monkeypatch, ValueSizes()) > largest
 
 
 def test_the_values_are_sampled_before_a_burst_also_without_the_rescue(scene, monkeypatch):
-    monkeypatch.setattr(Contents, "live_bytes", sample := AsyncMock(return_value=0))
+    monkeypatch.setattr(ValueSizeCache, "live_bytes", sample := AsyncMock(return_value=0))
     timeless(scene.step(EARLY))
     sample.assert_awaited_once()
 
 
 def test_pages_that_were_just_freed_do_not_rule_out_a_backup_that_is_seen(monkeypatch):
-    monkeypatch.setattr(prevention.Prevention, "_has_just_freed_pages", lambda _: True)
-    monkeypatch.setattr(prevention.Prevention, "_snapshot_wait", AsyncMock(return_value=0))
+    monkeypatch.setattr(prevention.EarlyCompactionDriver, "_has_just_freed_pages", lambda _: True)
+    monkeypatch.setattr(
+        prevention.EarlyCompactionDriver, "_snapshot_wait", AsyncMock(return_value=0)
+    )
     monkeypatch.setattr(prevention, "keys_per_revision", lambda *_: 100)
     values, steps = ValueSizes.from_size_counts([(MIB // 16, 20_000)]), []
     for answer in BackupState.YES, BackupState.UNKNOWN:
-        monkeypatch.setattr(Backends, "backup_among", lambda *_, answer=answer: answer)
+        monkeypatch.setattr(BackendMetrics, "backup_among", lambda *_, answer=answer: answer)
         steps.append(first_step(monkeypatch, values))
     assert steps[0] < steps[1]
 
@@ -156,13 +158,13 @@ def test_a_regular_compaction_is_left_out_if_its_copies_do_not_fit(scene, size, 
     async def main():
         scene.use(0.9)
         scene.values = ValueSizes.from_size_counts([(size, 1800 * MIB // size)])
-        await scene.step(Protection())
+        await scene.step(AllowedActions())
         return await scene.protector.has_room_to_compact(await scene.connect(), scene.target)
 
     assert timeless(main()) is fits
 
 
-@pytest.mark.parametrize("allowed", [EARLY, Protection(rescue=True)])
+@pytest.mark.parametrize("allowed", [EARLY, AllowedActions(rescue=True)])
 def test_a_user_without_the_role_root_is_refused_ahead_of_time(scene, allowed):
     scene.root = False
     assert (timeless(scene.step(allowed)), scene.compactions) == ("PermissionDenied", [])
@@ -172,7 +174,7 @@ def test_a_user_without_the_role_root_is_refused_ahead_of_time(scene, allowed):
 def hold_round(scene, revision, version=0):
     async def main():
         cluster, compactor = await scene.connect(), EarlyCompactor(scene, 5)
-        return await compactor.hold_round(cluster, cluster.client(1), revision, (), version)
+        return await compactor.start_compaction(cluster, cluster.client(1), revision, (), version)
 
     return timeless(main())
 

@@ -12,16 +12,16 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.backups import BackupState
 from etcdmaint.health.observation import ClusterStatus
-from etcdmaint.protection.early_compaction.backend import Backends
+from etcdmaint.protection.early_compaction.backend import BackendMetrics
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.early_compaction.prevention import Prevention
+from etcdmaint.protection.early_compaction.prevention import EarlyCompactionDriver
 from etcdmaint.protection.raft_log_guard import RaftLogGuard
 from tests.unit.protection.early_compaction.planning import QUOTA, status
 from tests.unit.protection.parts import TARGET
 
 
 def prevention_of(deps, sampler):
-    return Prevention(deps, sampler, RaftLogGuard(deps.clock, sampler))
+    return EarlyCompactionDriver(deps, sampler, RaftLogGuard(deps.clock, sampler))
 
 
 def dependencies():
@@ -57,7 +57,7 @@ async def test_only_new_objects_beside_little_history_forbid_a_risk(
     prevention = prevention_of(dependencies(), Mock(sizes={0: sizes}))
     prevention._history = history * QUOTA
     await prevention._read_new_share(Mock(), Mock(kubernetes_prefix="/registry"))
-    assert prevention.growth.new_share == pytest.approx(share, abs=0.02)
+    assert prevention.growth.new_object_share == pytest.approx(share, abs=0.02)
     assert prevention._gains_little is little
 
 
@@ -72,7 +72,7 @@ async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(
     prevention.growth.add(0, status(1, 0.5 * QUOTA), QUOTA)
     for at, used, new_share in ((10, 0.85, 1.0), (11, 0.86, 0.0), (12, 0.93, 0.0)):
         prevention.growth.add(at, status(at, used * QUOTA), QUOTA)
-        prevention._head, prevention.growth.new_share = at, new_share
+        prevention._head, prevention.growth.new_object_share = at, new_share
         await prevention._read_new_share(Mock(), Mock())
         little.append(prevention._gains_little)
     assert little == [True, True, False]
@@ -127,7 +127,7 @@ def test_a_compaction_rules_out_a_snapshot_if_it_has_just_freed_pages_of_every_m
 )
 async def test_only_members_that_have_shown_a_page_size_the_steps(before, now, answer):
     clock = Mock()
-    backends = Backends(clock)
+    backends = BackendMetrics(clock)
     for at, shown in (0, before), (60, now):
         clock.monotonic.return_value = at
         pages = [MemberMetrics() if each in shown else None for each in (1, 2)]
@@ -145,7 +145,7 @@ def test_the_disk_of_a_member_that_does_not_answer_limits_the_copies():
         sampler = Mock(
             sizes={1: MemberSizes(QUOTA // 2, QUOTA // 2, QUOTA)},
             observation=ClusterStatus(members=members, statuses={1: status(7, QUOTA // 2)}),
-            believed=lambda target: target,
+            without_disproved_settings=lambda target: target,
         )
         prevention = prevention_of(dependencies(), sampler)
         prevention._followed = 1

@@ -6,7 +6,7 @@ from collections import defaultdict
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout, WrongMember
-from etcdmaint.protection.rescue.activity import SHORT_TURN
+from etcdmaint.protection.rescue.activity import SHORT_TURN_SECONDS
 from tests.unit.defrag.pretended import QUOTA, now, timeless
 from tests.unit.protection.protected import RESCUE, Protection, fill, with_tickets
 from tests.unit.protection.restarting import beside
@@ -164,7 +164,7 @@ def activity_in_turns(scene, seconds):
 def test_it_is_not_at_work_while_it_only_waits_for_a_defragmentation(scene, seconds, has_metrics):
     scene.world.tells = has_metrics
     seen = activity_in_turns(scene, seconds)
-    assert all(seen[second] == {False} for second in range(int(SHORT_TURN), seconds - 1))
+    assert all(seen[second] == {False} for second in range(int(SHORT_TURN_SECONDS), seconds - 1))
     assert scene.seen["defragment"] == scene.seen["disarm"] == {True}
 
 

@@ -12,10 +12,10 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.protector import AllowedActions
 from etcdmaint.protection.recent_writes import PastWrites
 from etcdmaint.protection.rescue import copies
-from etcdmaint.protection.rescue.live_data import LiveData
+from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.clock import FakeClock
 from tests.unit.compaction.stepped import WatchedStore
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
@@ -60,7 +60,12 @@ async def test_the_copies_of_the_compaction_and_the_defragmentation_are_not_adde
     target = replace(TARGET, volume_size=11 * GIB)
     judge, cluster = await judge_of(monkeypatch, 8, target)
     live, counts = AsyncMock(return_value=LARGE.total_bytes), [AsyncMock(return_value=LARGE)]
-    assert await judge.now(cluster, None, target, live, share=HEADROOM_LIMIT, counts=counts) is None
+    assert (
+        await judge.find_before_compaction(
+            cluster, None, target, live, max_quota_share=HEADROOM_LIMIT, counts=counts
+        )
+        is None
+    )
 
 
 def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_says(monkeypatch):
@@ -70,10 +75,10 @@ def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_sa
     scene.target, scene.values = replace(scene.target, volume_size=QUOTA + GIB), LARGE
 
     async def main():
-        assert (await scene.step(Protection(rescue=True)), scene.writes) == ("NoDiskSpace", [])
+        assert (await scene.step(AllowedActions(rescue=True)), scene.writes) == ("NoDiskSpace", [])
         scene.values = ValueSizes.from_size_counts([(MIB, 10)])
         await scene.sleep(5)
-        assert await scene.step(Protection(rescue=True)) == "Rescued"
+        assert await scene.step(AllowedActions(rescue=True)) == "Rescued"
 
     timeless(main())
 
@@ -111,7 +116,9 @@ async def test_with_unknown_memory_a_regular_round_frees_only_a_harmless_writer(
     monkeypatch.setattr(copies, "read_compacted", AsyncMock(return_value=0))
     monkeypatch.setattr(copies, "read_past_writes", AsyncMock(return_value=past))
     monkeypatch.setattr(
-        LiveData, "count_values", AsyncMock(return_value=ValueSizes.from_size_counts([(MIB, 9)]))
+        LiveDataMeter,
+        "count_values",
+        AsyncMock(return_value=ValueSizes.from_size_counts([(MIB, 9)])),
     )
     cluster = cluster_of(using(0, db_size=2 * GIB, db_size_in_use=2 * GIB, db_size_quota=2 * GIB))
     cluster.metrics = AsyncMock(return_value=None)

@@ -14,7 +14,7 @@ from etcdmaint.defrag.locking.tickets import (
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.protection.rescue.healer import Healer
+from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from tests.unit.defrag.lost_calls import LOST, writes
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Rival, now, timeless
 from tests.unit.protection.healers import TAKEOVER, Replica, client, heal, hold, keep_healing
@@ -25,7 +25,7 @@ FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
 
 def healer_of(world):
     process = Replica(world, "a", holder="a")
-    return process, Healer(
+    return process, AutomaticRescuer(
         process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
     )
 
@@ -69,7 +69,11 @@ def test_a_ticket_that_could_not_be_released_goes_at_the_next_step(
         monkeypatch.setattr(PretendedClient, "txn", txn)
         world.nospace, member = full_again, client(process)
         await (heal(healer, member, FULL) if full_again else healer.prepare(member, 1, SMALL))
-        assert (world.nospace, world.ticket_holder, healer.unreported()) == (False, None, "")
+        assert (world.nospace, world.ticket_holder, healer.take_unreported_action()) == (
+            False,
+            None,
+            "",
+        )
 
     timeless(main())
 
@@ -103,7 +107,7 @@ async def reports(prepared, releases_after, sizes=SMALL):
     releasing, said = asyncio.create_task(release()), []
     for each in (SMALL, sizes, sizes):
         await healer.prepare(client(process), 1, each)
-        said.append(healer.unreported())
+        said.append(healer.take_unreported_action())
         await asyncio.sleep(15)
     await releasing
     return ["has not reported it" in each for each in said]

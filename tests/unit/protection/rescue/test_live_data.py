@@ -13,9 +13,9 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection import protector
-from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.rescue import live_data
-from etcdmaint.protection.rescue.healer import Healer
+from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from etcdmaint.storage.room import value_sizes
 from etcdmaint.storage.sampling.live_sample import sample_live
 from etcdmaint.storage.sampling.quick_sample import sample_quickly
@@ -34,7 +34,7 @@ def test_a_store_of_many_resources_is_not_read_before_its_compaction():
     async def main():
         keys = (b"/registry/a.io/kind%ds/a/%d" % divmod(n, 200) for n in range(14_000))
         member = FullMember((key, 20_000) for key in keys)
-        assert await live_data.LiveData(FakeClock(), 5).estimate(member, Keyspace()) == 1
+        assert await live_data.LiveDataMeter(FakeClock(), 5).estimate(member, Keyspace()) == 1
         assert member.load["requests"] < 130
         assert member.load["bytes"] < 25 << 20
 
@@ -50,7 +50,9 @@ async def test_only_a_finished_rescue_of_this_outage_makes_the_next_one_count_fi
     tickets = [Tickets(3, supply_revision=1), Tickets(ticket, supply_revision=supplied)]
     monkeypatch.setattr(live_data, "read_compacted", AsyncMock(return_value=100))
     monkeypatch.setattr(live_data, "read_tickets", AsyncMock(side_effect=tickets))
-    assert (await live_data.LiveData(FakeClock(), 5).estimate(Ranges(), Keyspace()) == 0) == counts
+    assert (
+        await live_data.LiveDataMeter(FakeClock(), 5).estimate(Ranges(), Keyspace()) == 0
+    ) == counts
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -82,7 +84,7 @@ def test_an_earlier_count_does_not_hold_back_the_rescue_after_a_deletion(key, re
         member = FullMember(
             (key % {b"kind": k, b"n": n}, size) for n, (k, size) in enumerate(kinds)
         )
-        live = live_data.LiveData(Rival(full(), "clock"), 5)
+        live = live_data.LiveDataMeter(Rival(full(), "clock"), 5)
         before = await live.measure(member)
         member.delete(b"flood")
         member.load.clear()
@@ -114,13 +116,13 @@ async def test_before_the_compaction_a_count_only_confirms_an_obstacle(
     target = replace(TARGET, volume_size=int(volume or TARGET.volume_size))
     judge, cluster = await judge_of(monkeypatch, 8, target)
     count = AsyncMock(return_value=live * GIB)
-    found = await judge.now(
+    found = await judge.find_before_compaction(
         cluster,
         None,
         target,
         AsyncMock(return_value=estimate),
         count,
-        share=HEADROOM_LIMIT,
+        max_quota_share=HEADROOM_LIMIT,
         counts=(),
     )
     assert (count.called, found and found.reason) == (counted, reason)
@@ -141,7 +143,7 @@ async def test_after_the_compaction_it_counts_only_if_the_bytes_in_use_do_not_fi
     judge, _ = await judge_of(monkeypatch, 8, probes=probes)
     _, compacted = await judge_of(monkeypatch, in_use)
     count = AsyncMock(return_value=live * GIB)
-    found = await judge.remaining(TARGET, HEADROOM_LIMIT, compacted, None, count)
+    found = await judge.find_before_defrag(TARGET, HEADROOM_LIMIT, compacted, None, count)
     assert (count.called, found and found.reason) == (counted, reason)
 
 
@@ -158,7 +160,9 @@ def test_an_obstacle_that_shows_late_stops_the_defragmentation(prepared, keeps_h
             process.target = replace(process.target, volume_size=20 * QUOTA)
             for member in world.members.values():
                 member.in_use = QUOTA // 4
-        one = Healer(process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None)
+        one = AutomaticRescuer(
+            process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
+        )
         found = await heal(one, client(process), MemberSizes(QUOTA, 0, QUOTA), find_remaining=find)
         assert found.reason == "TurnTooLong"
         assert ("History was dropped" not in found.message) == keeps_history
@@ -178,14 +182,17 @@ async def test_without_a_sample_the_bytes_in_use_are_not_called_live_data(
     one, _ = rescuer(monkeypatch, FakeClock(stepped=True), live=0)
     sizes = {"db_size": 7.8 * GIB, "db_size_in_use": 7.8 * GIB, "db_size_quota": 8 * GIB}
     target = replace(TARGET, volume_size=volume)
-    await one.step(cluster_of(using(0, **sizes)), target, protector.Protection(rescue=True))
+    await one.step(cluster_of(using(0, **sizes)), target, protector.AllowedActions(rescue=True))
     assert (one.condition.status, one.condition.reason) == (status, reason)
 
 
 async def test_an_old_sample_does_not_stand_in_for_one_that_has_not_finished(monkeypatch):
     answers = [(Ranges(drawn_store(0)), None), RPCTimeout("busy")]
     monkeypatch.setattr(value_sizes, "ask_any_voter", AsyncMock(side_effect=answers))
-    contents, sizes = Contents(clock := FakeClock(stepped=True)), MemberSizes(QUOTA, QUOTA, QUOTA)
+    contents, sizes = (
+        ValueSizeCache(clock := FakeClock(stepped=True)),
+        MemberSizes(QUOTA, QUOTA, QUOTA),
+    )
     assert await contents.live_bytes(None, TARGET, sizes, 600)
     await clock.advance(3600)
     assert not await contents.live_bytes(None, TARGET, sizes, 600)
@@ -196,7 +203,7 @@ def test_what_is_deleted_after_the_compaction_is_no_room_for_the_defragmentation
 
     async def main():
         member = FullMember((b"/app/flood/%04d" % n, 100_000) for n in range(100))
-        live, compacted = live_data.LiveData(Rival(full(), "clock"), 5), member.revision
+        live, compacted = live_data.LiveDataMeter(Rival(full(), "clock"), 5), member.revision
 
         async def delete(**_):
             member.delete(b"flood")
@@ -214,7 +221,7 @@ def test_the_count_after_a_compaction_is_made_at_its_revision(monkeypatch):
     scene.fill()
     scene.use(1.0)
     scene.live = QUOTA
-    monkeypatch.setattr(live_data.LiveData, "estimate", AsyncMock(return_value=1))
-    monkeypatch.setattr(live_data.LiveData, "measure", count := AsyncMock(return_value=QUOTA))
-    assert timeless(scene.step(protector.Protection(rescue=True))) == "LiveDataTooLarge"
+    monkeypatch.setattr(live_data.LiveDataMeter, "estimate", AsyncMock(return_value=1))
+    monkeypatch.setattr(live_data.LiveDataMeter, "measure", count := AsyncMock(return_value=QUOTA))
+    assert timeless(scene.step(protector.AllowedActions(rescue=True))) == "LiveDataTooLarge"
     assert scene.protector.condition.message.endswith(f"revision {count.call_args.args[1]}.")

@@ -34,7 +34,7 @@ class TestTheLock:
             world.hold_lock("team-a/etcdmaint")
             found = await look(world, FakeHistory(world), break_lock=True)
             assert holder(world) == "team-a/etcdmaint"
-            assert found.holder.startswith("team-a/etcdmaint")
+            assert found.lock_holder.startswith("team-a/etcdmaint")
             with pytest.raises(RunOver, match="held by team-a/etcdmaint") as refused:
                 await look(world, FakeHistory(world))
             assert refused.value.ending is RunOutcome.HELD
@@ -50,7 +50,7 @@ class TestTheLock:
             before = world.revision
             for break_lock in (False, True):
                 found = await look(world, FakeHistory(world), break_lock=break_lock)
-                assert (found.full, found.untold) == ((), False)
+                assert (found.members_with_nospace, found.is_compaction_unpublished) == ((), False)
             assert (world.revision, world.longest_ttl) == (before, 0)
             assert holder(world) == "team-a/etcdmaint"
 
@@ -114,11 +114,11 @@ class TestTheSteps:
         async def main() -> None:
             world = World([0.1, 0.1, 0.1])
             seen = FakeHistory(world, cut=HEAD, told=HEAD - 1)
-            assert (await look(world, seen)).untold
+            assert (await look(world, seen)).is_compaction_unpublished
             done = await heal(world, seen)
             assert (done.ending, seen.told) == (RunOutcome.DONE, HEAD)
             assert all(member.asked == 0 for member in world.members.values())
-            assert not (await look(world, seen)).untold
+            assert not (await look(world, seen)).is_compaction_unpublished
 
         timeless(main())
 
@@ -142,9 +142,13 @@ def test_history_goes_first_unless_the_copy_is_known_to_fit(volume_size):
     for member in world.members.values():
         member.in_use = 1000 * MIB
     done = timeless(heal(world, FakeHistory(world, volume_size=volume_size)))
-    assert (done.ending, done.compacted, asked(world)) == (RunOutcome.DONE, HEAD, [1, 1, 1])
+    assert (done.ending, done.compacted_revision, asked(world)) == (
+        RunOutcome.DONE,
+        HEAD,
+        [1, 1, 1],
+    )
     assert {member.db_size for member in world.members.values()} == {100 * MIB}
-    assert "NoDiskSpace" not in [each.state.reason for each in done.sweeps]
+    assert "NoDiskSpace" not in [each.state.reason for each in done.runs]
 
 
 def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():
@@ -157,9 +161,7 @@ def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():
 
 def test_the_advice_on_live_data_says_where_flags_are_only_where_that_applies():
     world = full(live=True)
-    done = replace(
-        timeless(heal(world, FakeHistory(world))), ending=RunOutcome.ALARM_LEFT, sweeps=()
-    )
+    done = replace(timeless(heal(world, FakeHistory(world))), ending=RunOutcome.ALARM_LEFT, runs=())
     for profile, caveat in (("", ["--config-file"]), ("kubeadm", []), ("k3s", ["etcd-arg"])):
         advice = result_of(done, (), profile=profile).advice
         assert advice.startswith("live data fills")
@@ -170,7 +172,7 @@ def test_an_alarm_that_is_left_over_is_only_disarmed_on_any_release():
     world = full()
     world.members[1].version = "3.5.5"
     done = timeless(heal(world, FakeHistory(world)))
-    assert (done.ending, done.compacted, asked(world)) == (RunOutcome.DONE, 0, [0, 0, 0])
+    assert (done.ending, done.compacted_revision, asked(world)) == (RunOutcome.DONE, 0, [0, 0, 0])
     assert not world.nospace
 
 
@@ -215,7 +217,7 @@ def test_keys_that_take_too_long_to_count_do_not_stop_a_rescue(monkeypatch):
 
     monkeypatch.setattr(PretendedClient, "range", slow)
     world = full(live=True)
-    assert timeless(look(world, FakeHistory(world))).head == world.revision
+    assert timeless(look(world, FakeHistory(world))).head_revision == world.revision
     assert timeless(heal(world, FakeHistory(world))).ending is RunOutcome.DONE
 
 
@@ -246,7 +248,11 @@ def test_no_member_is_defragmented_before_a_compaction_that_is_needed_anyway(in_
         member.db_size, member.in_use = 2040 * MIB, size * MIB
     seen = FakeHistory(world, volume_size=16384 * MIB)
     done = timeless(rescuing(world, seen, rule=DefragRule(free_space_above=MIB)).carry_out(0))
-    assert (done.ending, done.compacted, asked(world)) == (RunOutcome.DONE, HEAD, [1, 1, 1])
+    assert (done.ending, done.compacted_revision, asked(world)) == (
+        RunOutcome.DONE,
+        HEAD,
+        [1, 1, 1],
+    )
 
 
 def test_a_member_that_an_earlier_attempt_has_defragmented_is_left_alone():

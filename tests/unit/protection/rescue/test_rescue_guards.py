@@ -11,14 +11,14 @@ from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.types import DesiredMember
 from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
 from etcdmaint.protection.early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection
+from etcdmaint.protection.protector import AllowedActions
 from etcdmaint.protection.reasons import NotProtected
-from etcdmaint.protection.rescue.live_data import LiveData
+from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCluster, timeless
 from tests.unit.health.volumes import volume as with_disk
 from tests.unit.protection.protected import Protected
 
-RESCUE = Protection(rescue=True)
+RESCUE = AllowedActions(rescue=True)
 
 
 @pytest.fixture(params=["m2 is full", "all are full"])
@@ -79,7 +79,7 @@ def test_the_measured_disk_of_one_member_counts(scene, free, reason):
 
 
 def test_nothing_is_written_if_the_rescue_is_off(scene):
-    allowed = Protection(Retention(10, 5))
+    allowed = AllowedActions(Retention(10, 5))
     assert (timeless(scene.step(allowed)), scene.writes) == ("RescueOff", [])
 
 
@@ -92,7 +92,7 @@ def test_nothing_is_written_beside_a_full_learner(scene, monkeypatch):
 
 
 def test_a_rescue_that_is_known_to_leave_too_much_is_not_repeated(scene, monkeypatch):
-    monkeypatch.setattr(LiveData, "too_large", AsyncMock(return_value=QUOTA))
+    monkeypatch.setattr(LiveDataMeter, "size_if_too_large", AsyncMock(return_value=QUOTA))
     assert (timeless(scene.step(RESCUE)), scene.writes) == ("LiveDataTooLarge", [])
 
 

@@ -122,7 +122,7 @@ def test_before_it_waits_for_a_member_it_says_how_long_and_how_to_go_on(stopped,
     said = {}
     rescue.reporter.say = lambda text: said.setdefault(text, now())
     with pytest.raises(RunOver):
-        timeless(rescue.look())
+        timeless(rescue.preview())
     first, *rest = said
     assert first.startswith("waiting up to 1m, since a member may be restarting: ")
     assert rest == way_out
@@ -138,7 +138,7 @@ def test_it_offers_no_way_past_a_member_that_may_be_defragmenting():
         world.members[3].busy = asyncio.Event()
         asyncio.get_running_loop().call_later(30, world.restart, world.members[3])
         rescue = by_a_person(world)
-        assert (await rescue.look()).full
+        assert (await rescue.preview()).members_with_nospace
         return rescue.reporter.said
 
     (said,) = timeless(main())

@@ -16,7 +16,7 @@ from etcdmaint.errors import ConnectionLost, EtcdError
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
-from etcdmaint.protection.rescue.healer import Healer
+from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from tests.unit.defrag.pretended import (
     QUOTA,
     PretendedClient,
@@ -63,7 +63,7 @@ def test_it_heals_while_a_probe_restarts_the_members_in_turn(prepared, life, awa
             if automatic:
                 assert (await keep_healing(world, "a", 900))[-1] == "Rescued"
             else:
-                assert (await by_a_person(world).look()).full
+                assert (await by_a_person(world).preview()).members_with_nospace
                 done = await by_a_person(world).carry_out(0)
                 assert done.ending is RunOutcome.DONE, (seed, done.message)
         assert (world.nospace, sizes(world)) == (False, [100, 100, 100]), seed
@@ -106,7 +106,7 @@ def test_a_member_that_never_answers_needs_a_persons_word(prepared):
         world = await prepared()
         world.members[3].stopped = True
         with pytest.raises(RunOver, match="refused"):
-            await by_a_person(world).look()
+            await by_a_person(world).preview()
         assert 60 <= now() < 70
         assert set(await keep_healing(world, "a", 600)) == {"MemberUnreachable"}
         assert sizes(world) == [1960, 2000, 1920]
@@ -158,7 +158,7 @@ def test_a_member_that_its_probe_has_killed_gets_no_other_turn():
         rescue = by_a_person(world, TIGHT)
         async with beside(in_its_turn(world, world.members[2], 22, 10)):
             assert (await rescue.carry_out(0)).reason == "MemberRestarted"
-        assert (world.members[2].asked, rescue.harms) == (1, True)
+        assert (world.members[2].asked, rescue.would_harm_a_member) == (1, True)
 
     timeless(main())
 
@@ -172,7 +172,9 @@ def test_a_member_that_its_probe_kills_is_not_killed_again_when_it_returns_full(
         victim.takes = 100.0
         for each in (world.members[1], world.members[3]):
             each.takes = 1.0
-        one = Healer(replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None)
+        one = AutomaticRescuer(
+            replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None
+        )
         sizes = MemberSizes(QUOTA, 0, QUOTA)
         async with beside(in_its_turn(world, victim, 22, 100, times=5)):
             assert (await heal(one, client(replica), sizes)).reason == "Rescued"
@@ -245,7 +247,11 @@ def test_a_restart_between_the_disarms_of_two_members_does_not_end_it(monkeypatc
     rescue = by_a_person(world)
     rescue.brake = LateBrake(Fraction(97, 100), brake)
     rescued = timeless(rescue.carry_out(0))
-    assert (rescued.ending, rescued.braked.is_in_force, armed) == (RunOutcome.DONE, True, set())
+    assert (rescued.ending, rescued.brake_outcome.is_in_force, armed) == (
+        RunOutcome.DONE,
+        True,
+        set(),
+    )
     assert [each.asked for each in world.members.values()] == [1, 1, 1]
 
 
@@ -294,7 +300,9 @@ def test_it_is_not_rescued_while_a_member_out_of_reach_arms_the_alarm(
         world = await prepared()
         world.tells, replica = tells, Replica(world, "a", holder="a")
         cut_off = CutOff(world, monkeypatch, room)
-        one = Healer(replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None)
+        one = AutomaticRescuer(
+            replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None
+        )
 
         async def protect(seconds):
             end, outcomes = now() + seconds, []
@@ -336,7 +344,7 @@ class Outages:
     def __init__(self, world):
         self._world = world
         self._replica = Replica(world, "a", holder="a")
-        self._healer = Healer(
+        self._healer = AutomaticRescuer(
             self._replica.dependencies(wait_limit_seconds=0.0), self._replica.connect, lambda: None
         )
         self._sizes = [(each, each.db_size, each.in_use) for each in world.members.values()]

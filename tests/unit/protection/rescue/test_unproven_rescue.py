@@ -8,8 +8,8 @@ import pytest
 from etcdmaint.cli.compaction.disk_check import DiskCheck
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.room.fit import ValueSizes
-from etcdmaint.protection.protector import Protection
-from etcdmaint.protection.rescue.live_data import LiveData
+from etcdmaint.protection.protector import AllowedActions
+from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, timeless
 from tests.unit.protection.protected import Protected
 
@@ -23,7 +23,7 @@ def scene(monkeypatch):
 
 def test_an_alarm_that_could_not_be_disarmed_is_no_rescue(scene, monkeypatch):
     monkeypatch.setattr(PretendedClient, "disarm", AsyncMock(side_effect=RPCTimeout("late")))
-    assert timeless(scene.step(Protection(rescue=True))) != "Rescued"
+    assert timeless(scene.step(AllowedActions(rescue=True))) != "Rescued"
     assert "NOSPACE could not be disarmed" in scene.protector.condition.message
 
 
@@ -36,7 +36,7 @@ def test_an_acknowledged_disarm_counts_if_the_alarms_cannot_be_read_again(scene,
         return await read(self, timeout=timeout)
 
     monkeypatch.setattr(PretendedClient, "alarms", alarms)
-    reason = timeless(scene.step(Protection(rescue=True)))
+    reason = timeless(scene.step(AllowedActions(rescue=True)))
     assert not scene.world.nospace
     assert reason == "Rescued"
 
@@ -52,7 +52,7 @@ def test_an_acknowledged_disarm_counts_if_the_alarms_cannot_be_read_again(scene,
 def test_a_command_is_refused_unless_its_copies_are_known_to_fit(
     scene, monkeypatch, nospace, counted, is_refused
 ):
-    monkeypatch.setattr(LiveData, "count_values", AsyncMock(side_effect=[counted]))
+    monkeypatch.setattr(LiveDataMeter, "count_values", AsyncMock(side_effect=[counted]))
     scene.use(1.0)
     scene.world.nospace = nospace
 

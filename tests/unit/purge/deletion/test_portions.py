@@ -148,7 +148,7 @@ def test_the_estimate_is_near_the_compactions_that_the_purge_makes(mib, share, a
     store = Among(mib << 20, share, are_between=are_between)
     number = len(store.objects)
     held = DeletionsNeedingRoom(number, number * SIZE, number * SIZE)
-    count = count_compactions(asyncio.run(store.usage()), held, history=DAY)
+    count = count_compactions(asyncio.run(store.usage()), held, history_seconds=DAY)
     store.purge()
     estimate = count.most if are_between else count.least
     assert estimate == pytest.approx(len(store.rounds) - 1, rel=0.3)
@@ -159,7 +159,9 @@ def test_the_most_compactions_are_near_those_of_a_real_etcd():
     pods, pod, run = 14_904, 18_434, 14_336
     values = ValueSizes.from_size_counts([(pod, pods), (run, pods)])
     usage = QuotaUsage(468 << 20, 512 << 20, 35 << 20, values)
-    count = count_compactions(usage, DeletionsNeedingRoom(pods, pods * pod, pods * pod), history=10)
+    count = count_compactions(
+        usage, DeletionsNeedingRoom(pods, pods * pod, pods * pod), history_seconds=10
+    )
     assert count.least < 18
     assert count.most == pytest.approx(18, rel=0.3)
 
@@ -168,7 +170,9 @@ def test_history_costs_one_compaction_and_lies_beside_no_object():
     usage = QuotaUsage(
         930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.from_size_counts([(SIZE, 200)])
     )
-    count = count_compactions(usage, DeletionsNeedingRoom(200, 200 * SIZE, 200 * SIZE), history=DAY)
+    count = count_compactions(
+        usage, DeletionsNeedingRoom(200, 200 * SIZE, 200 * SIZE), history_seconds=DAY
+    )
     assert count.most == 1
 
 
@@ -186,8 +190,10 @@ def test_the_most_compactions_do_not_count_on_the_free_pages_of_the_beginning():
 
 def test_no_end_is_announced_where_nothing_fits():
     usage = QuotaUsage(995, 1000, 5, ValueSizes.from_size_counts([(100, 9.95)]))
-    count = count_compactions(usage, DeletionsNeedingRoom(9, 900, 900, are_owners=True), history=10)
-    assert count.in_words(120) == "at least 2m"
+    count = count_compactions(
+        usage, DeletionsNeedingRoom(9, 900, 900, are_owners=True), history_seconds=10
+    )
+    assert count.describe_duration(120) == "at least 2m"
 
 
 @pytest.mark.parametrize(
@@ -200,7 +206,7 @@ def test_no_end_is_announced_where_nothing_fits():
     ],
 )
 def test_compactions_are_told_by_their_number(least, most, words):
-    assert CompactionCount(least, most, 300).in_words(20) == words
+    assert CompactionCount(least, most, 300).describe_duration(20) == words
 
 
 @pytest.mark.parametrize(

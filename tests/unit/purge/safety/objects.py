@@ -3,7 +3,7 @@
 import json
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.purge.outline import outline_of
+from etcdmaint.purge.outline import deletion_metadata_of
 from etcdmaint.purge.safety import disposable
 
 CREATED, LATER = "2027-01-01T00:00:00Z", "2027-01-01T00:05:00Z"
@@ -28,7 +28,7 @@ def stored(folder, name="a", status=ENDED, owner="", controller=True, **metadata
         metadata["ownerReferences"] = [reference]
     at = Keyspace().locate(f"/registry/{folder}/shop/{name}".encode())
     value = json.dumps({"kind": "Job", "metadata": metadata, "status": status}).encode()
-    return at, outline_of(at, value)
+    return at, deletion_metadata_of(at, value)
 
 
 def reason(obj, in_etcd=False, **owners):

@@ -126,9 +126,9 @@ async def test_what_cannot_be_read_is_counted():
         f"{WEBHOOKS}/c": webhook(rule()),
         "validatingadmissionpolicybindings/d": b"k8s:enc:aesgcm:v1:k:xxxx",
     }
-    assert await found(objects) == DeletionHooks(("webhook w",), unread=3)
+    assert await found(objects) == DeletionHooks(("webhook w",), unreadable_count=3)
 
 
 async def test_an_etcd_without_namespaces_knows_nothing_of_admission():
-    assert await found({}, namespaces=False) == DeletionHooks(elsewhere=True)
+    assert await found({}, namespaces=False) == DeletionHooks(are_in_another_etcd=True)
     assert await found({}, namespace="deleted") == NONE

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 
 from etcdmaint.compression.resources import Location
-from etcdmaint.purge.candidates.disposal import certificates_of, disposal_by_references
+from etcdmaint.purge.candidates.disposal import certificates_of, disposable_share_by_references
 from etcdmaint.purge.candidates.kin import SampledObject
 from etcdmaint.purge.origin import LAST_APPLIED, TRACKING_ID
-from etcdmaint.purge.outline import Owner
+from etcdmaint.purge.outline import OwnerReference
 from etcdmaint.purge.safety import disposable
-from etcdmaint.purge.safety.disposable import Ancestor, MissingOwner, Reason
+from etcdmaint.purge.safety.disposable import Ancestor, MissingOwner, ObjectionReason
 from tests.unit.purge.safety.objects import LATER, manager, reason, stored
 
 LABELS = {"f:metadata": {"f:labels": {}}}
@@ -29,25 +29,31 @@ def revision_of_helm(status):
     [
         (stored("events", status={}), None),
         (stored("jobs"), None),
-        (stored("jobs", status={"active": 1}), Reason.NOT_FINISHED),
-        (stored("velero.io/backups", status={"phase": "Completed"}), Reason.NOT_LISTED),
+        (stored("jobs", status={"active": 1}), ObjectionReason.NOT_FINISHED),
+        (stored("velero.io/backups", status={"phase": "Completed"}), ObjectionReason.NOT_LISTED),
         (stored("aquasecurity.github.io/sbomreports"), None),
-        (stored("aquasecurity.github.io/clustercompliancereports"), Reason.NOT_LISTED),
-        (stored("kyverno.io/updaterequests"), Reason.NOT_LISTED),
-        (stored("wgpolicyk8s.io/policyreports"), Reason.NOT_LISTED),
+        (stored("aquasecurity.github.io/clustercompliancereports"), ObjectionReason.NOT_LISTED),
+        (stored("kyverno.io/updaterequests"), ObjectionReason.NOT_LISTED),
+        (stored("wgpolicyk8s.io/policyreports"), ObjectionReason.NOT_LISTED),
         (stored(WORKFLOWS, labels={ARCHIVING: "Archived"}), None),
-        (stored(WORKFLOWS, labels={COMPLETED: "false"}), Reason.NOT_FINISHED),
-        (stored(WORKFLOWS, labels={ARCHIVING: "Pending"}), Reason.NOT_ARCHIVED),
-        (stored(WORKFLOWS, labels={"pipeline/runid": "1"}), Reason.NOT_ARCHIVED),
-        (stored(WORKFLOWS, finalizers=["workflows.argoproj.io/artifact-gc"]), Reason.FINALIZER),
-        (stored("jobs", finalizers=["chains.tekton.dev"]), Reason.FINALIZER),
+        (stored(WORKFLOWS, labels={COMPLETED: "false"}), ObjectionReason.NOT_FINISHED),
+        (stored(WORKFLOWS, labels={ARCHIVING: "Pending"}), ObjectionReason.NOT_ARCHIVED),
+        (stored(WORKFLOWS, labels={"pipeline/runid": "1"}), ObjectionReason.NOT_ARCHIVED),
+        (
+            stored(WORKFLOWS, finalizers=["workflows.argoproj.io/artifact-gc"]),
+            ObjectionReason.FINALIZER,
+        ),
+        (stored("jobs", finalizers=["chains.tekton.dev"]), ObjectionReason.FINALIZER),
         (revision_of_helm("superseded"), None),
-        (revision_of_helm("deployed"), Reason.NOT_SUPERSEDED),
-        (stored("secrets", labels={"owner": "helm", "status": "superseded"}), Reason.NOT_LISTED),
-        (stored(REQUESTS), Reason.NOT_SUPERSEDED),
-        (stored("jobs", managedFields=[manager("seeder")]), Reason.OTHER_CREATOR),
-        (stored("jobs", managedFields=[]), Reason.UNKNOWN_CREATOR),
-        ((stored("events")[0], None), Reason.UNREADABLE),
+        (revision_of_helm("deployed"), ObjectionReason.NOT_SUPERSEDED),
+        (
+            stored("secrets", labels={"owner": "helm", "status": "superseded"}),
+            ObjectionReason.NOT_LISTED,
+        ),
+        (stored(REQUESTS), ObjectionReason.NOT_SUPERSEDED),
+        (stored("jobs", managedFields=[manager("seeder")]), ObjectionReason.OTHER_CREATOR),
+        (stored("jobs", managedFields=[]), ObjectionReason.UNKNOWN_CREATOR),
+        ((stored("events")[0], None), ObjectionReason.UNREADABLE),
     ],
 )
 def test_an_object_goes_only_as_its_row_says(obj, why):
@@ -56,14 +62,14 @@ def test_an_object_goes_only_as_its_row_says(obj, why):
 
 def test_a_harmless_finalizer_still_needs_the_api_server():
     run = stored("tekton.dev/taskruns", finalizers=["results.tekton.dev/taskrun"])
-    assert (reason(run), reason(run, in_etcd=True)) == (None, Reason.FINALIZER)
+    assert (reason(run), reason(run, in_etcd=True)) == (None, ObjectionReason.FINALIZER)
 
 
 @pytest.mark.parametrize(("own", "goes"), [("6", True), ("7", False), ("8", False), ("x", False)])
 def test_only_a_request_below_the_revision_of_its_certificate_is_superseded(own, goes):
     annotations = {"cert-manager.io/certificate-revision": own}
     request = stored(REQUESTS, owner="cert-manager.io/Certificate", annotations=annotations)
-    assert (reason(request, Certificate=Ancestor(False, revision=7)) is None) is goes
+    assert (reason(request, Certificate=Ancestor(False, certificate_revision=7)) is None) is goes
 
 
 ISSUED = {"certificate": "e30="}
@@ -76,9 +82,9 @@ PENDING = {"conditions": [{"type": "Ready", "status": "False", "reason": "Pendin
     [
         (ISSUED, MissingOwner.GONE, None),
         (FAILED, MissingOwner.GONE, None),
-        (PENDING, MissingOwner.GONE, Reason.NOT_FINISHED),
-        (ISSUED, MissingOwner.UNKNOWN, Reason.NOT_SUPERSEDED),
-        (ISSUED, Ancestor(False), Reason.NOT_SUPERSEDED),
+        (PENDING, MissingOwner.GONE, ObjectionReason.NOT_FINISHED),
+        (ISSUED, MissingOwner.UNKNOWN, ObjectionReason.NOT_SUPERSEDED),
+        (ISSUED, Ancestor(False), ObjectionReason.NOT_SUPERSEDED),
     ],
 )
 def test_a_finished_request_goes_once_its_certificate_is_known_to_be_gone(status, certificate, why):
@@ -90,7 +96,7 @@ def test_a_finished_request_goes_once_its_certificate_is_known_to_be_gone(status
 def test_a_request_that_the_garbage_collector_would_keep_stays(kinds):
     owners = [{"apiVersion": "cert-manager.io/v1", "kind": each, "name": "o"} for each in kinds]
     request = stored(REQUESTS, status=ISSUED, ownerReferences=owners)
-    assert reason(request, Certificate=MissingOwner.GONE) is Reason.NOT_SUPERSEDED
+    assert reason(request, Certificate=MissingOwner.GONE) is ObjectionReason.NOT_SUPERSEDED
 
 
 @pytest.mark.parametrize(
@@ -110,13 +116,13 @@ def test_a_files_requests_are_judged_by_their_certificate(certificate, percent):
     definition = Location(*crds.split("/"), "", "certificates.cert-manager.io")
     assert certificates_of(sample) == {at, definition}
     read = {} if certificate == "gone" else {at: None if certificate == "unreadable" else outline}
-    assert disposal_by_references(sample, read, releases=None).percent == 0
+    assert disposable_share_by_references(sample, read, releases=None).percent == 0
     read[definition] = stored(crds)[1]
-    assert disposal_by_references(sample, read, releases=None).percent == percent
+    assert disposable_share_by_references(sample, read, releases=None).percent == percent
 
 
 def below(group, kind):
-    return Ancestor(True, (Owner(group, kind, "o", "", False),))
+    return Ancestor(True, (OwnerReference(group, kind, "o", "", False),))
 
 
 @pytest.mark.parametrize(
@@ -125,17 +131,21 @@ def below(group, kind):
         ("apps/ReplicaSet", {}, None),
         ("batch/Job", {"Job": below("batch", "CronJob")}, None),
         ("batch/Job", {"Job": below("batch", "Job")}, None),
-        ("batch/Job", {"Job": below("a.io", "Chart"), "Chart": Ancestor(True)}, Reason.CONTROLLED),
+        (
+            "batch/Job",
+            {"Job": below("a.io", "Chart"), "Chart": Ancestor(True)},
+            ObjectionReason.CONTROLLED,
+        ),
         ("batch/Job", {"Job": below("a.io", "Chart"), "Chart": MissingOwner.GONE}, None),
-        ("batch/Job", {"Job": MissingOwner.UNKNOWN}, Reason.OWNER_UNREADABLE),
-        ("other.io/CronJob", {"CronJob": Ancestor(False)}, Reason.CONTROLLED),
+        ("batch/Job", {"Job": MissingOwner.UNKNOWN}, ObjectionReason.OWNER_UNREADABLE),
+        ("other.io/CronJob", {"CronJob": Ancestor(False)}, ObjectionReason.CONTROLLED),
         ("argoproj.io/Workflow", {"Workflow": below("argoproj.io", "CronWorkflow")}, None),
         (
             "tekton.dev/TaskRun",
             {"TaskRun": below("tekton.dev", "PipelineRun"), "PipelineRun": Ancestor(False)},
-            Reason.CONTROLLED,
+            ObjectionReason.CONTROLLED,
         ),
-        ("/ConfigMap", {"ConfigMap": Ancestor(False)}, Reason.OTHER_CREATOR),
+        ("/ConfigMap", {"ConfigMap": Ancestor(False)}, ObjectionReason.OTHER_CREATOR),
     ],
 )
 def test_a_pod_stays_below_a_custom_controller_at_any_level(owner, found, why):
@@ -168,7 +178,7 @@ def applied(kind, name):
 )
 def test_only_a_mark_of_that_very_object_declares_it(metadata, tool):
     job = stored("jobs", owner="batch/CronJob", **metadata)
-    assert (job[1].declared_by, reason(job)) == (tool, Reason.DECLARED if tool else None)
+    assert (job[1].declared_by, reason(job)) == (tool, ObjectionReason.DECLARED if tool else None)
 
 
 @pytest.mark.parametrize(
@@ -209,12 +219,12 @@ def test_a_dependent_goes_if_it_is_disposable_or_a_listed_part(dependent, goes):
 )
 def test_a_part_goes_only_if_each_of_its_owners_lists_it(other, goes):
     at, outline = stored("argoproj.io/workflowtaskresults", owner="argoproj.io/Workflow")
-    shared = outline._replace(owners=(*outline.owners, Owner(*other, "o", "", False)))
+    shared = outline._replace(owners=(*outline.owners, OwnerReference(*other, "o", "", False)))
     assert disposable.may_go_with_its_owner(at, shared, creator="") is goes
 
 
 def test_the_manual_names_each_kind_schedule_and_reason():
     page = (Path(__file__).parents[4] / "docs/reference/disposable.md").read_text()
-    kinds = [each.removeprefix("Cluster") for each in disposable.KINDS.values()]
-    schedules = [kind for _, kind in disposable.SCHEDULES]
-    assert [each for each in (*kinds, *schedules, *Reason) if each not in page] == []
+    kinds = [each.removeprefix("Cluster") for each in disposable.KIND_BY_RESOURCE.values()]
+    schedules = [kind for _, kind in disposable.SCHEDULING_CONTROLLERS]
+    assert [each for each in (*kinds, *schedules, *ObjectionReason) if each not in page] == []

@@ -7,8 +7,8 @@ import pytest
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue, RangeResult
 from etcdmaint.purge.definitions import CustomResources
-from etcdmaint.purge.safety.disposable import Reason
-from etcdmaint.purge.safety.relatives import Relatives
+from etcdmaint.purge.safety.disposable import ObjectionReason
+from etcdmaint.purge.safety.relatives import OwnersAndDependents
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.purge.safety.objects import stored
 
@@ -21,11 +21,13 @@ ENCRYPTED = b"k8s:enc:aescbc:v1:key1:" + bytes(32)
 
 CUSTOM_OWNERS = [
     pytest.param(DEFINED, None, id="gone"),
-    pytest.param(DEFINED | {CHART: READABLE}, Reason.CONTROLLED, id="there"),
-    pytest.param(DEFINED | {CHART: ENCRYPTED}, Reason.OWNER_UNREADABLE, id="encrypted"),
-    pytest.param(DEFINED | {CHART: b"{"}, Reason.OWNER_UNREADABLE, id="damaged"),
-    pytest.param({DEFINITION: ENCRYPTED}, Reason.OWNER_UNREADABLE, id="encrypted definition"),
-    pytest.param({}, Reason.OWNER_UNREADABLE, id="defined elsewhere"),
+    pytest.param(DEFINED | {CHART: READABLE}, ObjectionReason.CONTROLLED, id="there"),
+    pytest.param(DEFINED | {CHART: ENCRYPTED}, ObjectionReason.OWNER_UNREADABLE, id="encrypted"),
+    pytest.param(DEFINED | {CHART: b"{"}, ObjectionReason.OWNER_UNREADABLE, id="damaged"),
+    pytest.param(
+        {DEFINITION: ENCRYPTED}, ObjectionReason.OWNER_UNREADABLE, id="encrypted definition"
+    ),
+    pytest.param({}, ObjectionReason.OWNER_UNREADABLE, id="defined elsewhere"),
 ]
 
 
@@ -38,7 +40,7 @@ def reading(values):
 
 
 async def why_a_finished_pod_stays(owner, values):
-    relatives = Relatives(
+    relatives = OwnersAndDependents(
         "Pod", "shop", ObjectReader(Keyspace()), reading(values), namespaced=True, creator=""
     )
     (found,) = await relatives.objections([stored("pods", owner=owner)], in_etcd=False)
@@ -52,7 +54,7 @@ async def test_a_pod_is_disposable_only_if_its_custom_owner_is_known_to_be_gone(
 
 @pytest.mark.parametrize(
     ("values", "why"),
-    [({}, None), ({JOB: READABLE}, None), ({JOB: ENCRYPTED}, Reason.OWNER_UNREADABLE)],
+    [({}, None), ({JOB: READABLE}, None), ({JOB: ENCRYPTED}, ObjectionReason.OWNER_UNREADABLE)],
 )
 async def test_a_job_that_cannot_be_read_keeps_its_pod(values, why):
     """A custom resource may own that Job."""
@@ -62,7 +64,7 @@ async def test_a_job_that_cannot_be_read_keeps_its_pod(values, why):
 @pytest.mark.parametrize(("values", "why"), CUSTOM_OWNERS)
 async def test_a_custom_owner_that_may_exist_counts_as_at_work(values, why):
     at, outline = stored("pods", owner="a.io/Chart")
-    at_work = await CustomResources(reading(values), ObjectReader(Keyspace())).at_work(
-        [(at, outline)]
-    )
+    at_work = await CustomResources(
+        reading(values), ObjectReader(Keyspace())
+    ).with_running_controller([(at, outline)])
     assert at_work == ({at} if why else set())

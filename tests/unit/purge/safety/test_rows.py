@@ -5,7 +5,14 @@ from dataclasses import dataclass, field
 import pytest
 
 from etcdmaint.objects.finished import can_finish
-from etcdmaint.purge.safety.disposable import KINDS, ROWS, TABLE, Ancestor, MissingOwner, Reason
+from etcdmaint.purge.safety.disposable import (
+    DISPOSABLE_KINDS,
+    KIND_BY_RESOURCE,
+    RULE_BY_RESOURCE,
+    Ancestor,
+    MissingOwner,
+    ObjectionReason,
+)
 from tests.unit.purge.safety.objects import manager, reason, stored
 
 
@@ -14,12 +21,12 @@ class Example:
     """The arguments of `stored` for an object that `goes`. Each change in `stays` keeps it, for that reason."""
 
     goes: dict = field(default_factory=dict)
-    stays: list[tuple[dict, Reason]] = field(default_factory=list)
+    stays: list[tuple[dict, ObjectionReason]] = field(default_factory=list)
 
 
 def run(ended, running):
     """A kind that starts work, by its status after and before its end."""
-    unfinished = [({"status": each}, Reason.NOT_FINISHED) for each in (running, {})]
+    unfinished = [({"status": each}, ObjectionReason.NOT_FINISHED) for each in (running, {})]
     return Example({"status": ended}, unfinished)
 
 
@@ -35,7 +42,7 @@ MANAGED_BY = "app.kubernetes.io/managed-by"
 ALWAYS = Example({"status": {}})
 OF_KYVERNO = Example(
     {"labels": {MANAGED_BY: "kyverno"}},
-    [({"labels": each}, Reason.NOT_LISTED) for each in ({}, {MANAGED_BY: "falco"})],
+    [({"labels": each}, ObjectionReason.NOT_LISTED) for each in ({}, {MANAGED_BY: "falco"})],
 )
 SUPERSEDED = {"owner": "helm", "status": "superseded"}
 
@@ -48,15 +55,15 @@ EXAMPLES = {
     ("", "Secret"): Example(
         {"name": "sh.helm.release.v1.a.v1", "labels": SUPERSEDED},
         [
-            ({"name": "a"}, Reason.NOT_LISTED),
-            ({"labels": {"status": "superseded"}}, Reason.NOT_LISTED),
-            ({"labels": SUPERSEDED | {"owner": "other"}}, Reason.NOT_LISTED),
-            ({"labels": SUPERSEDED | {"status": "deployed"}}, Reason.NOT_SUPERSEDED),
+            ({"name": "a"}, ObjectionReason.NOT_LISTED),
+            ({"labels": {"status": "superseded"}}, ObjectionReason.NOT_LISTED),
+            ({"labels": SUPERSEDED | {"owner": "other"}}, ObjectionReason.NOT_LISTED),
+            ({"labels": SUPERSEDED | {"status": "deployed"}}, ObjectionReason.NOT_SUPERSEDED),
         ],
     ),
     ("cert-manager.io", "CertificateRequest"): Example(
         {"owner": "cert-manager.io/Certificate"} | revision(6),
-        [(revision(7), Reason.NOT_SUPERSEDED), ({"owner": "a.io/Certificate"}, Reason.NOT_SUPERSEDED)],
+        [(revision(7), ObjectionReason.NOT_SUPERSEDED), ({"owner": "a.io/Certificate"}, ObjectionReason.NOT_SUPERSEDED)],
     ),
     ("kyverno.io", "AdmissionReport"): ALWAYS,
     ("reports.kyverno.io", "EphemeralReport"): ALWAYS,
@@ -66,10 +73,12 @@ EXAMPLES = {
 }  # fmt: skip
 """By the group and the first kind of each row."""
 
-OWNERS = {"Certificate": Ancestor(False, revision=7)}
-each_kind = pytest.mark.parametrize("resource", ROWS, ids="/".join)
+OWNERS = {"Certificate": Ancestor(False, certificate_revision=7)}
+each_kind = pytest.mark.parametrize("resource", RULE_BY_RESOURCE, ids="/".join)
 each_run = pytest.mark.parametrize(
-    "resource", [each for each, row in ROWS.items() if row.runs], ids="/".join
+    "resource",
+    [each for each, row in RULE_BY_RESOURCE.items() if row.creation_starts_work],
+    ids="/".join,
 )
 
 
@@ -78,7 +87,7 @@ def name_of(row):
 
 
 def example_of(resource):
-    return EXAMPLES[name_of(ROWS[resource])]
+    return EXAMPLES[name_of(RULE_BY_RESOURCE[resource])]
 
 
 def spent(resource, **changes):
@@ -89,12 +98,14 @@ def spent(resource, **changes):
 
 
 def test_each_row_has_an_example():
-    assert set(map(name_of, TABLE)) == EXAMPLES.keys()
+    assert set(map(name_of, DISPOSABLE_KINDS)) == EXAMPLES.keys()
 
 
 def test_the_plural_of_each_kind_only_adds_an_s():
-    """`KINDS` assumes that. A row with another plural would match no object."""
-    assert [each for each in KINDS.values() if each.endswith(("y", "s", "x", "ch", "sh"))] == []
+    """`KIND_BY_RESOURCE` assumes that. A row with another plural would match no object."""
+    assert [
+        each for each in KIND_BY_RESOURCE.values() if each.endswith(("y", "s", "x", "ch", "sh"))
+    ] == []
 
 
 @each_kind
@@ -108,25 +119,25 @@ def test_an_object_goes_only_once_it_has_served_its_purpose(resource):
 @each_kind
 def test_an_object_that_cannot_be_read_stays(resource):
     at, _ = spent(resource)
-    assert reason((at, None)) is Reason.UNREADABLE
+    assert reason((at, None)) is ObjectionReason.UNREADABLE
 
 
 @each_kind
 def test_only_a_listed_finalizer_lets_an_object_go_and_only_through_the_api_server(resource):
-    harmless = list(ROWS[resource].finalizers)
+    harmless = list(RULE_BY_RESOURCE[resource].harmless_finalizers)
     guarded = spent(resource, finalizers=[*harmless, "example.com/keep"])
-    assert reason(guarded, **OWNERS) is Reason.FINALIZER
+    assert reason(guarded, **OWNERS) is ObjectionReason.FINALIZER
     for finalizer in harmless:
         listed = spent(resource, finalizers=[finalizer])
         assert reason(listed, **OWNERS) is None
-        assert reason(listed, in_etcd=True, **OWNERS) is Reason.FINALIZER
+        assert reason(listed, in_etcd=True, **OWNERS) is ObjectionReason.FINALIZER
 
 
 @each_kind
 def test_a_kind_runs_exactly_if_it_stays_until_its_end(resource):
     """With `runs=False`, nothing asks whether a finished object would be run again."""
-    waits = reason(spent(resource, status={}), **OWNERS) is Reason.NOT_FINISHED
-    assert ROWS[resource].runs is waits
+    waits = reason(spent(resource, status={}), **OWNERS) is ObjectionReason.NOT_FINISHED
+    assert RULE_BY_RESOURCE[resource].creation_starts_work is waits
 
 
 @each_run
@@ -138,11 +149,11 @@ def test_each_run_has_a_sign_of_its_end(resource):
 @pytest.mark.parametrize(
     ("changes", "chart", "why"),
     [
-        ({"managedFields": [manager("argocd-controller")]}, None, Reason.DECLARED),
-        ({"managedFields": [manager("other")]}, None, Reason.OTHER_CREATOR),
-        ({"managedFields": []}, None, Reason.UNKNOWN_CREATOR),
-        ({"owner": "a.io/Chart"}, Ancestor(True), Reason.CONTROLLED),
-        ({"owner": "a.io/Chart"}, MissingOwner.UNKNOWN, Reason.OWNER_UNREADABLE),
+        ({"managedFields": [manager("argocd-controller")]}, None, ObjectionReason.DECLARED),
+        ({"managedFields": [manager("other")]}, None, ObjectionReason.OTHER_CREATOR),
+        ({"managedFields": []}, None, ObjectionReason.UNKNOWN_CREATOR),
+        ({"owner": "a.io/Chart"}, Ancestor(True), ObjectionReason.CONTROLLED),
+        ({"owner": "a.io/Chart"}, MissingOwner.UNKNOWN, ObjectionReason.OWNER_UNREADABLE),
         ({"owner": "a.io/Chart"}, MissingOwner.GONE, None),
     ],
 )
