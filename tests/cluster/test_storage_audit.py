@@ -276,7 +276,7 @@ async def test_06_a_revision_that_is_gone_is_told_by_the_api_server_too(stored: 
         assert await server.count("example.com", "widgets", revision) == COPIES + 1
         assert await server.count("example.com", "gadgets", revision) is None
         assert await server.count("nowhere.example.com", "gadgets", revision) is None
-        facts = await server.facts()
+        facts = await server.read_release_and_policy()
         assert facts.can_write_frames is False
         assert facts.policy_hash == ""
 

@@ -23,7 +23,7 @@ from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.observability import metrics
 from etcdmaint.rollout.servers import routes as compression_routes
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer
+from etcdmaint.rollout.servers.fleet import ApiServerSet, ObservedApiServer
 from tests.controlplane.etcd import EtcdCluster
 from tests.etcd.commandline import endpoints
 from tests.etcd.gateways import policy, publish
@@ -68,11 +68,15 @@ class Operator:
         self.monkeypatch = monkeypatch
         self.answer(compression_routes, "check_routes", lambda: self.routes)
         self.answer(
-            compression_frames, "old_servers", lambda: [] if self.api.version == V1_38 else ["a"]
+            compression_frames,
+            "servers_before_1_38",
+            lambda: [] if self.api.version == V1_38 else ["a"],
         )
-        self.answer(compression_frames, "unproven_reason", lambda: self.unproven)
+        self.answer(compression_frames, "why_not_proven_own_etcd", lambda: self.unproven)
         self.answer(
-            compression_frames, "read_fleet", lambda: Fleet((FleetServer("a", self.api.version),))
+            compression_frames,
+            "read_api_servers",
+            lambda: ApiServerSet((ObservedApiServer("a", self.api.version),)),
         )
         monkeypatch.setattr(CompressionController, "listed", True)
         events = SimpleNamespace(

@@ -112,7 +112,7 @@ async def compact_a_batch(cluster, keys):
     async with await connect(cluster) as client:
         stored = (await client.client(member.id).range(b"\0", b"\0")).kvs
     work = Worklist([ALL_KEYS])
-    work.take(stored)
+    work.record_scanned(stored)
     work.add(PendingValue(kv.mod_revision, kv.key, 0) for kv in stored[keys])
     batch = work.values
     plant(cluster, [(value.key, b"") for value in batch])
@@ -121,7 +121,7 @@ async def compact_a_batch(cluster, keys):
         member.gateway.compact(member.status().revision)
         grown = committed_size(member) - before
     usage = room.QuotaUsage(0, 2 << 30, 1 << 30)
-    bound = room.allowed_file_growth(usage) - work.room(
+    bound = room.allowed_file_growth(usage) - work.writable_bytes(
         usage, 0, len(batch), work.new_bytes(0, len(batch))
     )
     return grown, bound

@@ -1,6 +1,6 @@
 """What a change of policy does to a real etcd, with the library where an API server will have it.
 
-No API server of today writes frames. `ApiServer` reads, compares and writes back by a compare-and-swap
+No API server of today writes frames. `ApiServerFacts` reads, compares and writes back by a compare-and-swap
 on the revision, as kube-apiserver's GuaranteedUpdate does: an update that changes nothing is written
 only where the value that was read is stale. A migration is one such update of every object.
 """
@@ -25,7 +25,7 @@ from etcdmaint.compression.transformer import Transformers
 from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, prefix_end
-from etcdmaint.rollout.verification import judge
+from etcdmaint.rollout.verification import downgrade_findings
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import StorageStatistics
 from tests.controlplane.etcd import EtcdCluster
@@ -158,7 +158,10 @@ class Etcd:
         """What `storage verify-downgrade` says where the API server lists all that was created."""
         statistics = StorageStatistics(ObjectReader(Keyspace(), self._encryption))
         statistics.add(await self.entries())
-        return all(finding.verified for finding in judge(statistics, {"configmaps": len(OBJECTS)}))
+        return all(
+            finding.verified
+            for finding in downgrade_findings(statistics, {"configmaps": len(OBJECTS)})
+        )
 
 
 @pytest.fixture(scope="module")

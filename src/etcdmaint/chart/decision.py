@@ -11,9 +11,9 @@ exceptions:
 
 In a set of fields, None means that the field is unset. Begin with `decide`.
 
-The object `it` has its fields by source: `live` is what it has now (`before` is the whole object, and empty for
+The object `it` has its fields by source: `live_fields` is what it has now (`live_object` is the whole object, and empty for
 a new one), `values` what the chart asks for, `flags` what `connect.extraArgs` sets, `found` what was read from
-the control-plane *host*, and `preset` what `connect --protect` sets. `last` is the *record*, an annotation with
+the control-plane *host*, and `preset_fields` what `connect --protect` sets. `last` is the *record*, an annotation with
 what the last Job has applied. Its `replaced` has what each field would be without the mode and the values.
 FIELD_MANAGER is the manager under which `etcdmaint connect` writes.
 """
@@ -29,28 +29,28 @@ from etcdmaint.chart.change import (
     OFF_VALUES,
     POLICY_STOP_FIELDS,
     PROTECTION_FIELDS,
+    ManagedObject,
     ObjectChange,
-    WantedObject,
     is_action_on,
 )
 from etcdmaint.chart.fields import (
-    Fields,
     Owner,
+    SpecFields,
+    field_managers,
     is_below,
-    owners,
 )
 from etcdmaint.chart.model import (
-    AppliedValues,
     ChartValues,
     ConnectMode,
+    LastAppliedRecord,
     OverriddenField,
 )
 from etcdmaint.chart.other_owners import (
     describe_conflict,
     displaced_by_rule,
-    other_owners,
-    overrides,
-    restorable,
+    fields_set_by_others,
+    split_overridden_fields,
+    values_and_managers,
 )
 from etcdmaint.kube.resources import FIELD_MANAGER
 
@@ -65,9 +65,9 @@ class _Inputs:
     `others` has each such field with its managers.
     """
 
-    it: WantedObject
+    it: ManagedObject
     values: ChartValues
-    last: AppliedValues
+    last: LastAppliedRecord
     others: dict[str, set[str]]
 
     @property
@@ -92,24 +92,26 @@ class _Inputs:
         return self.last.on_request and not self.keeps_mode
 
     @property
-    def found(self) -> Fields:
+    def found(self) -> SpecFields:
         """The host's fields, or the remembered ones if the host was not read."""
-        return self.last.found if self.it.found is None else self.it.found
+        return self.last.found if self.it.fields_from_host is None else self.it.fields_from_host
 
     @property
-    def new_flags(self) -> Fields:
+    def new_flags(self) -> SpecFields:
         """The fields of `connect.extraArgs` that differ from those before the first record."""
-        return {p: v for p, v in self.it.flags.items() if self.last.flags.get(p) != v}
+        return {p: v for p, v in self.it.fields_from_flags.items() if self.last.flags.get(p) != v}
 
-    def contested(self, fields: Fields) -> Fields:
+    def contested(self, fields: SpecFields) -> SpecFields:
         """Return those of the fields that another owner has set to a different value."""
-        return {p: v for p, v in fields.items() if p in self.others and v != self.it.live[p]}
+        return {p: v for p, v in fields.items() if p in self.others and v != self.it.live_fields[p]}
 
-    def without_others(self, fields: Fields) -> Fields:
+    def without_others(self, fields: SpecFields) -> SpecFields:
         return {path: value for path, value in fields.items() if path not in self.others}
 
 
-def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> ObjectChange:
+def decide(
+    managed: ManagedObject, values: ChartValues, last_record: LastAppliedRecord
+) -> ObjectChange:
     """Return the change for one object, given its `last` record. It must not be written if it has conflicts.
 
     `asked` is all that the mode and the values ask for, and `required` is that without the patches. `contested`
@@ -117,161 +119,189 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
     fields over it, and with the settings `restored` after `off`. `undone` is what the fields would be without
     the mode and the values.
     """
-    given = _Inputs(it, values, last, other_owners(it, last))
+    given = _Inputs(managed, values, last_record, fields_set_by_others(managed, last_record))
     base = _base(given)
     asked = _with_mode(given, _required(given, base))
     yielding = _yielding(given, base, asked)
     # Patches of other owners stay, so their fields are no longer required.
     patches = given.contested(yielding)
     required = {path: value for path, value in asked.items() if path not in patches}
-    required |= displaced_by_rule(it, patches, yielding)
+    required |= displaced_by_rule(managed, patches, yielding)
     contested = given.contested(required)
     returned, overridden = _overridden(given, required, contested)
-    restored = {path: last.overridden[path].value for path in returned}
+    restored = {path: last_record.overridden[path].value for path in returned}
     wanted = _wanted(given, base, required) | restored
     inherited = _inherited(given, wanted, required)
     undone = base | _undone(given, required, contested, restored)
     return ObjectChange(
-        wanted=it,
+        managed=managed,
         record=_record(given, wanted, undone, inherited, overridden),
-        taken_over=_taken(given, inherited, contested),
-        applied=_applied(given, wanted, asked, inherited),
-        result={path: value for path, value in (it.live | wanted).items() if value is not None},
+        take_over_from=_taken(given, inherited, contested),
+        fields_to_apply=_applied(given, wanted, asked, inherited),
+        resulting_fields={
+            path: value
+            for path, value in (managed.live_fields | wanted).items()
+            if value is not None
+        },
         conflicts=_conflicts(given, contested, overridden),
         restored_owners=returned,
-        kept_patches={p: describe_conflict(it, given.others[p], p, v) for p, v in patches.items()},
+        kept_patches={
+            p: describe_conflict(managed, given.others[p], p, v) for p, v in patches.items()
+        },
     )
 
 
-def _base(given: _Inputs) -> Fields:
+def _base(inputs: _Inputs) -> SpecFields:
     """Return the fields as they would be without the mode and the values."""
-    it = given.it
-    last = given.last
-    kept = ACTION_FIELDS + POLICY_STOP_FIELDS if given.keeps_mode else ()
+    it = inputs.it
+    last = inputs.last
+    kept = ACTION_FIELDS + POLICY_STOP_FIELDS if inputs.keeps_mode else ()
     # Begin with the live fields, but for the CRD's defaults. Then undo what the last Job has laid over them.
-    base = {path: value for path, value in it.live.items() if owners(it.before, path)}
+    base = {
+        path: value
+        for path, value in it.live_fields.items()
+        if field_managers(it.live_object, path)
+    }
     base |= {path: value for path, value in last.replaced.items() if path not in kept}
-    base |= _from_host(it, last) if it.before else _new_object(given)
-    return given.without_others(base)
+    base |= _from_host(it, last) if it.live_object else _new_object(inputs)
+    return inputs.without_others(base)
 
 
-def _new_object(given: _Inputs) -> Fields:
+def _new_object(inputs: _Inputs) -> SpecFields:
     """Return the base of an object that the Job creates: a trial, unless it joins a protected installation."""
-    it = given.it
-    protected = given.values.policy and given.last.protects_without_mode
+    it = inputs.it
+    protected = inputs.values.policy and inputs.last.protects_without_mode
     if it.is_policy:
-        return it.preset | ({} if protected or given.values.mode else {"dryRun": True})
-    return (it.found or {}) | (it.preset if protected else {})
+        return it.preset_fields | ({} if protected or inputs.values.mode else {"dryRun": True})
+    return (it.fields_from_host or {}) | (it.preset_fields if protected else {})
 
 
-def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
+def _from_host(managed: ManagedObject, last_record: LastAppliedRecord) -> SpecFields:
     """Return the fields that the host has changed since the last record.
 
     So a field that a person has removed stays removed.
     """
-    if it.found is None:
+    if managed.fields_from_host is None:
         return {}
-    changed: Fields = {p: None for p in last.found.keys() - it.found.keys() if is_below(p, "tls")}
-    for path, value in it.found.items():
+    changed: SpecFields = {
+        p: None
+        for p in last_record.found.keys() - managed.fields_from_host.keys()
+        if is_below(p, "tls")
+    }
+    for path, value in managed.fields_from_host.items():
         if is_below(path, *ACCESS_FIELDS):
-            if path == "endpoints" or last.found.get(path) != value:
+            if path == "endpoints" or last_record.found.get(path) != value:
                 changed[path] = value
         # Any other field is taken only when the host gives it for the first time, and it is not set yet.
-        elif path not in (*last.found, *it.live, *_ONLY_NEW):
+        elif path not in (*last_record.found, *managed.live_fields, *_ONLY_NEW):
             changed[path] = value
     return changed
 
 
-def _protected(it: WantedObject, base: Fields) -> Fields:
+def _protected(managed: ManagedObject, base: SpecFields) -> SpecFields:
     """Return the base with the setup of `connect --protect`. An existing schedule, rule and interval stay."""
-    if it.is_policy:
+    if managed.is_policy:
         return base | dict.fromkeys(POLICY_STOP_FIELDS)
     return base | {
-        path: value for path, value in it.preset.items() if not is_action_on(base.get(path))
+        path: value
+        for path, value in managed.preset_fields.items()
+        if not is_action_on(base.get(path))
     }
 
 
-def _required(given: _Inputs, base: Fields) -> Fields:
+def _required(inputs: _Inputs, base: SpecFields) -> SpecFields:
     """Return the fields that protection, `connect.extraArgs` and the values ask for."""
-    it = given.it
-    required: Fields = (
-        dict.fromkeys(PROTECTION_FIELDS, True) if given.protects and not it.is_policy else {}
+    it = inputs.it
+    required: SpecFields = (
+        dict.fromkeys(PROTECTION_FIELDS, True) if inputs.protects and not it.is_policy else {}
     )
-    required |= given.new_flags
+    required |= inputs.new_flags
     # An empty string in the values removes that field, and all below it.
-    removed = [path for path, value in it.values.items() if value == ""]
-    if it.values.get("rule.all"):
+    removed = [path for path, value in it.fields_from_values.items() if value == ""]
+    if it.fields_from_values.get("rule.all"):
         removed.append("rule")  # it excludes the thresholds
-    elif it.live.get("rule.all") or base.get("rule.all"):
+    elif it.live_fields.get("rule.all") or base.get("rule.all"):
         # A threshold in the values excludes an existing `rule.all`.
-        removed += ["rule.all"] * any(v for p, v in it.values.items() if is_below(p, "rule"))
-    required |= {p: None for p in (*it.live, *base, *it.preset, *required) if is_below(p, *removed)}
-    return required | {path: value for path, value in it.values.items() if value != ""}
+        removed += ["rule.all"] * any(
+            v for p, v in it.fields_from_values.items() if is_below(p, "rule")
+        )
+    required |= {
+        p: None
+        for p in (*it.live_fields, *base, *it.preset_fields, *required)
+        if is_below(p, *removed)
+    }
+    return required | {path: value for path, value in it.fields_from_values.items() if value != ""}
 
 
-def _with_mode(given: _Inputs, required: Fields) -> Fields:
+def _with_mode(inputs: _Inputs, required: SpecFields) -> SpecFields:
     """Return the required fields, with those that keep the object from changing etcd where that is wanted.
 
     That is in the modes `observe` and `off`, and for a policy that nothing asks for any more.
     """
-    it = given.it
-    mode = given.values.mode
+    it = inputs.it
+    mode = inputs.values.mode
     # The passive modes are `observe` and `off`.
     if not mode.is_passive:
-        by_values = given.values.policy and it.values and given.last.protects_without_mode
-        unwanted = given.on_request and not (mode or by_values)
-        return required | given.without_others({"suspend": True} if unwanted else {})
+        by_values = (
+            inputs.values.policy and it.fields_from_values and inputs.last.protects_without_mode
+        )
+        unwanted = inputs.on_request and not (mode or by_values)
+        return required | inputs.without_others({"suspend": True} if unwanted else {})
     if it.is_policy:
         return required | {"dryRun" if mode is ConnectMode.OBSERVE else "suspend": True}
     # A field that another owner has turned off is left to that owner.
     off_already = [
-        path for path in ACTION_FIELDS if path in given.others and not is_action_on(it.live[path])
+        path
+        for path in ACTION_FIELDS
+        if path in inputs.others and not is_action_on(it.live_fields[path])
     ]
     return {
         p: v for p, v in (required | dict.fromkeys(ACTION_FIELDS)).items() if p not in off_already
     }
 
 
-def _yielding(given: _Inputs, base: Fields, asked: Fields) -> Fields:
+def _yielding(inputs: _Inputs, base: SpecFields, asked: SpecFields) -> SpecFields:
     """Return the asked fields that yield to another owner, because the last Job has applied them already.
 
     A different setting there is a later patch. A failure for it would block every unrelated upgrade, and its
     rollback. But the modes `observe` and `off` promise that etcd is not changed, so the fields that they set
     never yield.
     """
-    it = given.it
-    values = given.values
-    last = given.last
+    it = inputs.it
+    values = inputs.values
+    last = inputs.last
     if values.force_conflicts:
         return {}
     # Compute what the last Job has asked for, from the values in its record.
     earlier = replace(
-        given,
-        it=replace(it, values=last.values, flags=last.applied_flags),
+        inputs,
+        it=replace(it, fields_from_values=last.values, fields_from_flags=last.applied_flags),
         values=ChartValues.model_validate({"mode": last.mode, "policy": False}),
     )
     applied = _with_mode(earlier, _required(earlier, base))
-    promised = _with_mode(given, {})
+    promised = _with_mode(inputs, {})
     return {p: v for p, v in asked.items() if (p, v) in applied.items() and p not in promised}
 
 
 def _overridden(
-    given: _Inputs, required: Fields, contested: Fields
+    inputs: _Inputs, required: SpecFields, contested: SpecFields
 ) -> tuple[dict[str, list[Owner]], dict[str, OverriddenField]]:
     """Return the fields that go back to their owners after `off`, and those that it overrides from now on."""
-    if given.keeps_mode:
+    if inputs.keeps_mode:
         return {}, {}
-    returned, overridden = restorable(given.last, given.others, required)
-    if given.values.mode is ConnectMode.OFF:
-        overridden |= overrides(given.it, contested.keys() & OFF_VALUES.keys())
+    returned, overridden = split_overridden_fields(inputs.last, inputs.others, required)
+    if inputs.values.mode is ConnectMode.OFF:
+        overridden |= values_and_managers(inputs.it, contested.keys() & OFF_VALUES.keys())
     return returned, overridden
 
 
-def _wanted(given: _Inputs, base: Fields, required: Fields) -> Fields:
+def _wanted(inputs: _Inputs, base: SpecFields, required: SpecFields) -> SpecFields:
     """Return the required fields laid over the base."""
-    live = given.it.live
-    wanted = given.without_others(_protected(given.it, base) if given.protects else base) | required
-    if "schedule.cron" in live.keys() - required.keys() - given.others.keys() and any(
+    live = inputs.it.live_fields
+    wanted = (
+        inputs.without_others(_protected(inputs.it, base) if inputs.protects else base) | required
+    )
+    if "schedule.cron" in live.keys() - required.keys() - inputs.others.keys() and any(
         is_below(p, "schedule") and v is not None for p, v in (live | wanted).items()
     ):
         # Another field of the schedule stays, and is invalid without `cron`. So keep that too.
@@ -279,80 +309,88 @@ def _wanted(given: _Inputs, base: Fields, required: Fields) -> Fields:
     return wanted
 
 
-def _conflicts(given: _Inputs, contested: Fields, overridden: Collection[str]) -> list[str]:
+def _conflicts(inputs: _Inputs, contested: SpecFields, overridden: Collection[str]) -> list[str]:
     """One sentence for each field of another owner that the Job may not replace."""
     return [
-        describe_conflict(given.it, given.others[path], path, value)
+        describe_conflict(inputs.it, inputs.others[path], path, value)
         for path, value in contested.items()
-        if not (given.values.force_conflicts or path in overridden)
+        if not (inputs.values.force_conflicts or path in overridden)
     ]
 
 
-def _inherited(given: _Inputs, wanted: Fields, required: Fields) -> Fields:
+def _inherited(inputs: _Inputs, wanted: SpecFields, required: SpecFields) -> SpecFields:
     """Return the settings from before the first record that stay with the manager of `connect`."""
-    it = given.it
+    it = inputs.it
     return {
         path: value
-        for path, value in given.last.inherited.items()
-        if it.live.get(path) == wanted.get(path) == value
-        if owners(it.before, path) == {FIELD_MANAGER}
+        for path, value in inputs.last.inherited.items()
+        if it.live_fields.get(path) == wanted.get(path) == value
+        if field_managers(it.live_object, path) == {FIELD_MANAGER}
         if path not in required and not is_below(path, *ACCESS_FIELDS)
     }
 
 
-def _taken(given: _Inputs, inherited: Fields, contested: Fields) -> dict[str, set[str]]:
+def _taken(inputs: _Inputs, inherited: SpecFields, contested: SpecFields) -> dict[str, set[str]]:
     """Return the owners that lose each field. Server-side apply removes a field only for its last owner."""
-    it = given.it
+    it = inputs.it
     taken = {
         path: {FIELD_MANAGER}
-        for path in it.live.keys() - inherited.keys()
-        if FIELD_MANAGER in owners(it.before, path) - given.others.get(path, set())
+        for path in it.live_fields.keys() - inherited.keys()
+        if FIELD_MANAGER in field_managers(it.live_object, path) - inputs.others.get(path, set())
     }
-    return taken | {path: owners(it.before, path) for path in contested}
+    return taken | {path: field_managers(it.live_object, path) for path in contested}
 
 
-def _applied(given: _Inputs, wanted: Fields, asked: Fields, inherited: Fields) -> Fields:
+def _applied(
+    inputs: _Inputs, wanted: SpecFields, asked: SpecFields, inherited: SpecFields
+) -> SpecFields:
     """Return the fields that the Job owns afterwards. It gives up the rest."""
-    live = given.it.live
+    live = inputs.it.live_fields
     applied = {p: v for p, v in wanted.items() if v is not None and p not in inherited}
     # Share the ownership of how etcd is reached, so that the field stays if the other owner gives it up.
     return applied | {
         path: live[path]
-        for path in given.others
-        if given.found.get(path) == live[path]
+        for path in inputs.others
+        if inputs.found.get(path) == live[path]
         and is_below(path, *ACCESS_FIELDS)
         and path not in asked
     }
 
 
-def _undone(given: _Inputs, required: Fields, contested: Fields, restored: Fields) -> Fields:
+def _undone(
+    inputs: _Inputs, required: SpecFields, contested: SpecFields, restored: SpecFields
+) -> SpecFields:
     """Return what the fields that change their owner become again, once the mode and the values are removed."""
-    undone = {path: given.it.live[path] for path in contested}
+    undone = {path: inputs.it.live_fields[path] for path in contested}
     return undone | {path: None if path in required else value for path, value in restored.items()}
 
 
 def _record(
-    given: _Inputs,
-    wanted: Fields,
-    undone: Fields,
-    inherited: Fields,
+    inputs: _Inputs,
+    wanted: SpecFields,
+    undone: SpecFields,
+    inherited: SpecFields,
     overridden: dict[str, OverriddenField],
-) -> AppliedValues:
+) -> LastAppliedRecord:
     """Return the record for the next Job. After a rollback, that Job can be of an earlier release."""
-    it = given.it
-    values = given.values
-    last = given.last
-    return AppliedValues(
+    it = inputs.it
+    values = inputs.values
+    last = inputs.last
+    return LastAppliedRecord(
         mode=values.mode,
         policy=last.policy if values.mode else values.policy,
         trial=last.trial if values.mode else not last.protects_without_mode,
-        values=it.values,
+        values=it.fields_from_values,
         replaced={p: undone.get(p) for p in sorted(wanted) if wanted[p] != undone.get(p)},
-        on_request=given.on_request,
-        found=given.found,
+        on_request=inputs.on_request,
+        found=inputs.found,
         inherited=inherited,
-        applied_flags=given.new_flags,
+        applied_flags=inputs.new_flags,
         overridden=overridden,
         host_pending=last.host_pending and not it.is_policy,
-        flags={path: value for path, value in last.flags.items() if it.flags.get(path) == value},
+        flags={
+            path: value
+            for path, value in last.flags.items()
+            if it.fields_from_flags.get(path) == value
+        },
     )

@@ -11,7 +11,7 @@ from copy import deepcopy
 from typing import Any
 
 Json = dict[str, Any]
-Fields = dict[str, Any]
+SpecFields = dict[str, Any]
 """Values by their path below `spec`, such as `schedule.cron`."""
 
 Owner = tuple[str, str]
@@ -21,9 +21,9 @@ _ATOMIC = ("clusterRef",)
 """The CRD gives these maps one owner as a whole."""
 
 
-def flatten(spec: Mapping[str, Any], prefix: str = "") -> Fields:
+def flatten(spec: Mapping[str, Any], prefix: str = "") -> SpecFields:
     """List the fields of a spec. A null counts as unset."""
-    fields: Fields = {}
+    fields: SpecFields = {}
     for name, value in spec.items():
         if isinstance(value, Mapping) and name not in _ATOMIC:
             fields |= flatten(value, f"{prefix}{name}.")
@@ -32,7 +32,7 @@ def flatten(spec: Mapping[str, Any], prefix: str = "") -> Fields:
     return fields
 
 
-def nest(fields: Fields) -> Json:
+def nest(fields: SpecFields) -> Json:
     """Build the spec that has these fields."""
     spec: Json = {}
     for path, value in fields.items():
@@ -49,17 +49,19 @@ def is_below(path: str, *parents: str) -> bool:
     return any(f"{path}.".startswith(f"{parent}.") for parent in parents)
 
 
-def owners(obj: Json, path: str) -> set[str]:
+def field_managers(obj: Json, path: str) -> set[str]:
     """The managers of a field that is set. A default of the CRD has none."""
     return {manager for manager, _ in owners_with_operations(obj, path)}
 
 
 def owners_with_operations(obj: Json, path: str) -> list[Owner]:
-    """Return the managers of a field, each with its operation, as `handed_back` takes them."""
+    """Return the managers of a field, each with its operation, as `managed_fields_after_return` takes them."""
     return [_owner(entry) for entry in _entries(obj) if _has(entry, path)]
 
 
-def handed_over(obj: Json, manager: str, taken: Mapping[str, Collection[str]]) -> list[Json]:
+def managed_fields_after_takeover(
+    obj: Json, manager: str, taken: Mapping[str, Collection[str]]
+) -> list[Json]:
     """Build the managedFields in which `manager` has applied each field instead of the listed owners."""
     entries = deepcopy(_entries(obj))
     for path, earlier in taken.items():
@@ -71,7 +73,9 @@ def handed_over(obj: Json, manager: str, taken: Mapping[str, Collection[str]]) -
     return [each for each in entries if each.get("fieldsV1")]
 
 
-def handed_back(obj: Json, manager: str, returned: Mapping[str, Collection[Owner]]) -> list[Json]:
+def managed_fields_after_return(
+    obj: Json, manager: str, returned: Mapping[str, Collection[Owner]]
+) -> list[Json]:
     """Build the managedFields in which the listed owners have each field instead of `manager`."""
     entries = deepcopy(_entries(obj))
     for path, earlier in returned.items():

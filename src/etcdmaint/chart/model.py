@@ -15,7 +15,7 @@ from pydantic.alias_generators import to_camel
 
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.schema import parse
-from etcdmaint.chart.fields import Fields, Json, Owner
+from etcdmaint.chart.fields import Json, Owner, SpecFields
 from etcdmaint.errors import InvalidInput
 
 CHART_MANAGER = "etcdmaint-chart"
@@ -87,7 +87,7 @@ class ChartValues(BaseModel):
         raise InvalidInput("--values", "must be a JSON object")
 
 
-class AppliedValues(BaseModel):
+class LastAppliedRecord(BaseModel):
     """The record on each object. By it, the next Job sees which value has changed, and undoes a removed one."""
 
     model_config = ConfigDict(frozen=True)
@@ -100,18 +100,18 @@ class AppliedValues(BaseModel):
     """
     trial: bool = False
     """Whether the installation is unprotected without a mode, although `policy` is true."""
-    values: Fields = {}
-    replaced: Fields = {}
+    values: SpecFields = {}
+    replaced: SpecFields = {}
     """What each field would be without the mode and the values; None for unset."""
     on_request: bool = False
     """Whether this policy would not exist without the mode or the values."""
-    found: Fields = {}
+    found: SpecFields = {}
     """The fields that were read from the host, such as the endpoints."""
-    inherited: Fields = {}
+    inherited: SpecFields = {}
     """What `connect` or an earlier release's Job had set before the first record."""
-    flags: Fields = {}
+    flags: SpecFields = {}
     """The fields that `connect.extraArgs` had before the first record. They are not applied again."""
-    applied_flags: Fields = {}
+    applied_flags: SpecFields = {}
     """The other fields of `connect.extraArgs`, which count as values."""
     overridden: dict[str, OverriddenField] = {}
     """The settings of other owners that the mode `off` has replaced."""
@@ -119,7 +119,7 @@ class AppliedValues(BaseModel):
     """`off` wrote the first record before the host was read, so `found` and `flags` are not known."""
 
     @classmethod
-    def of(cls, obj: Json) -> Self | None:
+    def from_annotation(cls, obj: Json) -> Self | None:
         """Read an object's record. One that is damaged counts as none, which keeps every setting."""
         try:
             return cls.model_validate_json(

@@ -15,22 +15,22 @@ from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.change import ObjectChange
-from etcdmaint.chart.report import JobLog, actions_of, makes_real_runs, title
+from etcdmaint.chart.report import JobLog, enabled_action_fields, kind_and_name, makes_real_runs
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.targets.resolver import ClusterResolver
 
 
-async def active_objects(
+async def describe_other_active_objects(
     api: KubeApi, log: JobLog, changes: Sequence[ObjectChange], cluster_ids: Collection[int]
 ) -> list[str]:
     """Return one sentence for each such object, which names its field.
 
     A connection is for the same etcd if it has one of the `cluster_ids`, or shares an endpoint.
     """
-    headers = [each.wanted.header for each in changes]
-    our_titles = set(map(title, headers))
+    headers = [each.managed.header for each in changes]
+    our_titles = set(map(kind_and_name, headers))
     namespace = headers[0]["metadata"]["namespace"]
-    endpoints = {url for each in changes for url in each.result.get("endpoints", ())}
+    endpoints = {url for each in changes for url in each.resulting_fields.get("endpoints", ())}
     ids = {f"{each:016x}" for each in cluster_ids}
     clusters = {(namespace, each["metadata"]["name"], each["kind"]) for each in headers}
 
@@ -38,7 +38,7 @@ async def active_objects(
         return [
             each
             for each in await _list(api, log, resource, namespace)
-            if title(each) not in our_titles
+            if kind_and_name(each) not in our_titles
         ]
 
     sentences = []
@@ -46,20 +46,25 @@ async def active_objects(
         same_id = nested_mapping(each, "status").get("clusterID") in ids
         if same_id or endpoints.intersection(each["spec"]["endpoints"]):
             clusters.add((each["metadata"]["namespace"], each["metadata"]["name"], each["kind"]))
-            sentences += [f"{title(each)}: {path} is on for this etcd" for path in actions_of(each)]
+            sentences += [
+                f"{kind_and_name(each)}: {path} is on for this etcd"
+                for path in enabled_action_fields(each)
+            ]
     resolver = ClusterResolver(api)
     for each in await others(DEFRAG_POLICIES):
         if makes_real_runs(each) and await resolver.resolve(each, max_age=math.inf) in clusters:
-            sentences.append(f"{title(each)}: it defragments this etcd, as spec.dryRun is not true")
+            sentences.append(
+                f"{kind_and_name(each)}: it defragments this etcd, as spec.dryRun is not true"
+            )
     for each in await others(COMPRESSIONS):
         has_etcd = "clusterRef" in each["spec"]
         if has_etcd and await resolver.resolve(each, max_age=math.inf) in clusters:
             if nested_mapping(each, "spec", "migration").get("enabled"):
                 sentences.append(
-                    f"{title(each)}: spec.migration.enabled rewrites objects in this etcd"
+                    f"{kind_and_name(each)}: spec.migration.enabled rewrites objects in this etcd"
                 )
             if "gateway" in each["spec"]:
-                sentences.append(f"{title(each)}: spec.gateway writes keys to this etcd")
+                sentences.append(f"{kind_and_name(each)}: spec.gateway writes keys to this etcd")
     return sentences
 
 

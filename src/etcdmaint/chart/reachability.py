@@ -14,9 +14,9 @@ from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.model import ChartRevision, ChartValues, ConnectMode
-from etcdmaint.chart.report import JobLog, title
+from etcdmaint.chart.report import JobLog, kind_and_name
 from etcdmaint.chart.revision import is_release_at_job_revision
-from etcdmaint.chart.writes import stored
+from etcdmaint.chart.writes import read_live_object
 from etcdmaint.clock import Clock
 from etcdmaint.errors import ClusterNotReady, KubeError
 from etcdmaint.kube.client import Json, KubeApi
@@ -57,7 +57,7 @@ async def wait_for_operator(
     log.print_note(f"Waiting up to {_PATIENCE}s for the operator to reach etcd.")
     reports = await _wait(api, connections, clock)
     for connection, report in zip(connections, reports, strict=True):
-        name = title(connection)
+        name = kind_and_name(connection)
         if report is None:
             log.print_note(f"warning: the operator has not reported on {name}. {_UNCHECKED}.")
         elif report.reached:
@@ -98,7 +98,7 @@ async def _wait(api: KubeApi, connections: Sequence[Json], clock: Clock) -> list
     reports: list[_Report | None] = [None] * len(connections)
     while True:
         with suppress(KubeError):
-            reports = [_report(await stored(api, each)) for each in connections]
+            reports = [_report(await read_live_object(api, each)) for each in connections]
         if all(each and each.reached for each in reports) or clock.monotonic() >= deadline:
             return reports
         await clock.sleep(_PAUSE)

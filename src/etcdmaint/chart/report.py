@@ -18,7 +18,7 @@ from etcdmaint.chart.change import (
 from etcdmaint.chart.fields import Json, flatten, is_below
 from etcdmaint.chart.model import ConnectMode
 
-SUMMARIES = {
+PASSIVE_MODE_SUMMARIES = {
     ConnectMode.OBSERVE: "This is a trial: the operator measures, and the policy makes dry runs. etcd is NOT "
     "protected. To end the trial, set connect.mode=protect.",
     ConnectMode.OFF: "The chart's compaction, quota protection and policy are off, and do NOT protect etcd. "
@@ -36,7 +36,7 @@ class JobLog(Protocol):
         """Give a warning or an explanation."""
 
 
-def title(obj: Json) -> str:
+def kind_and_name(obj: Json) -> str:
     """Name an object with its kind."""
     return f"{obj['kind']} {obj['metadata']['namespace']}/{obj['metadata']['name']}"
 
@@ -48,7 +48,7 @@ def makes_real_runs(policy: Json) -> bool:
     return not (stopped or any(policy["spec"].get(name) for name in POLICY_STOP_FIELDS))
 
 
-def actions_of(connection: Json) -> list[str]:
+def enabled_action_fields(connection: Json) -> list[str]:
     """The fields with which a connection changes etcd."""
     fields = flatten(connection["spec"])
     return [f"spec.{path}" for path in ACTION_FIELDS if is_action_on(fields.get(path))]
@@ -56,14 +56,16 @@ def actions_of(connection: Json) -> list[str]:
 
 def is_trial(changes: Sequence[ObjectChange]) -> bool:
     """Return whether these changes leave policies that make dry runs, and nothing that changes etcd."""
-    policies = [each.result for each in changes if each.wanted.is_policy]
-    acts = any(is_action_on(each.result.get(path)) for each in changes for path in ACTION_FIELDS)
+    policies = [each.resulting_fields for each in changes if each.managed.is_policy]
+    acts = any(
+        is_action_on(each.resulting_fields.get(path)) for each in changes for path in ACTION_FIELDS
+    )
     return bool(policies) and all(each.get("dryRun") for each in policies) and not acts
 
 
 def describe_overridden_fields(change: ObjectChange) -> Iterator[str]:
     """One sentence for each field that this change takes from other owners for `off`, and what follows."""
-    taken = {p: each for p, each in change.record.overridden.items() if p in change.taken_over}
+    taken = {p: each for p, each in change.record.overridden.items() if p in change.take_over_from}
     for path, earlier in taken.items():
         managers = " and ".join(sorted({manager for manager, _ in earlier.owners}))
         yield f"{managers} had set spec.{path} to {json.dumps(earlier.value)}; connect.mode=off overrides that"
@@ -75,7 +77,7 @@ def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
     """Yield a warning for each setting of another owner that stays although the values differ."""
     for text in change.kept_patches.values():
         yield (
-            f"warning: {title(change.wanted.header)}: {text}. That setting stays, because it was made "
+            f"warning: {kind_and_name(change.managed.header)}: {text}. That setting stays, because it was made "
             "after the value was applied. Put it into the values, or set connect.forceConflicts=true "
             "once to replace it"
         )
@@ -83,12 +85,12 @@ def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
 
 def describe_differences(change: ObjectChange, mode: ConnectMode, after: Json) -> Iterator[str]:
     """One sentence for each setting that a reader of the values would not expect."""
-    wanted = change.wanted
+    wanted = change.managed
     fields = flatten(after["spec"])
     stated = [
-        *wanted.values,
+        *wanted.fields_from_values,
         *change.kept_patches,
-        *(["rule"] if wanted.values.get("rule.all") else []),
+        *(["rule"] if wanted.fields_from_values.get("rule.all") else []),
     ]
 
     def differing(expected: Json, source: str) -> Iterator[str]:
@@ -98,16 +100,20 @@ def describe_differences(change: ObjectChange, mode: ConnectMode, after: Json) -
                 actual = json.dumps(fields[path]) if path in fields else "unset"
                 yield f"spec.{path} stays {actual}; {source} {json.dumps(value)}"
 
-    yield from differing(wanted.found or {}, "this host gives")
-    yield from differing(wanted.flags, "connect.extraArgs gives")
+    yield from differing(wanted.fields_from_host or {}, "this host gives")
+    yield from differing(wanted.fields_from_flags, "connect.extraArgs gives")
     # In the modes `observe` and `off`, it is expected that nothing is on.
     if mode.is_passive:
         return
     if mode or change.record.protects_without_mode:
         running = dict.fromkeys(POLICY_STOP_FIELDS, False) if wanted.is_policy else {}
-        yield from differing(wanted.preset | running, "a new installation with protection has")
+        yield from differing(
+            wanted.preset_fields | running, "a new installation with protection has"
+        )
     elif still_on := (
-        ["defragmentation"] * makes_real_runs(after) if wanted.is_policy else actions_of(after)
+        ["defragmentation"] * makes_real_runs(after)
+        if wanted.is_policy
+        else enabled_action_fields(after)
     ):
         yield (
             f"no mode is set, and this stays on: {', '.join(still_on)}. "

@@ -11,9 +11,9 @@ from contextlib import suppress
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.chart.fields import flatten, owners
+from etcdmaint.chart.fields import field_managers, flatten
 from etcdmaint.chart.model import CHART_MANAGER, ChartRevision
-from etcdmaint.chart.report import JobLog, title
+from etcdmaint.chart.report import JobLog, kind_and_name
 from etcdmaint.chart.revision import accounts_of_connect_jobs
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound, Rejected
 from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, SECRETS, ObjectRef
@@ -101,13 +101,13 @@ def _reason_to_keep(secret: Json, connections: Sequence[Json]) -> str | None:
         for path, value in flatten(connection["spec"]).items():
             names_it = path.endswith("SecretRef.name") and value == secret["metadata"]["name"]
             if names_it and not _is_set_by_the_job(connection, path):
-                return f"{title(connection)} names it"
+                return f"{kind_and_name(connection)} names it"
     return None
 
 
 def _is_set_by_the_job(connection: Json, path: str) -> bool:
     """Return whether only the Job has set this field. `etcdmaint connect` may have repeated it."""
-    managers = owners(connection, path) - {FIELD_MANAGER}
+    managers = field_managers(connection, path) - {FIELD_MANAGER}
     # A copy of the connection can have the same managedFields.
     return managers == {CHART_MANAGER} and connection["metadata"]["name"] in _CONNECTION_NAMES
 

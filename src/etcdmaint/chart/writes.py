@@ -1,6 +1,6 @@
 """Writes the objects of the Helm chart's Job to the API server, and manages who owns their fields.
 
-The Job first decides an `ObjectChange` for each object, and `write` then carries it out by server-side apply. A
+The Job first decides an `ObjectChange` for each object, and `apply_change` then carries it out by server-side apply. A
 field's *owners* are its field managers in `managedFields`. The *record* is an annotation in which the Job
 remembers what it has applied.
 """
@@ -13,10 +13,16 @@ from typing import TypeVar
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
-from etcdmaint.chart.change import ObjectChange, WantedObject
-from etcdmaint.chart.fields import flatten, handed_back, handed_over, nest, owners
+from etcdmaint.chart.change import ManagedObject, ObjectChange
+from etcdmaint.chart.fields import (
+    field_managers,
+    flatten,
+    managed_fields_after_return,
+    managed_fields_after_takeover,
+    nest,
+)
 from etcdmaint.chart.model import CHART_MANAGER, RECORD_ANNOTATION
-from etcdmaint.chart.report import JobLog, describe_overridden_fields, title
+from etcdmaint.chart.report import JobLog, describe_overridden_fields, kind_and_name
 from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS, ObjectRef
 
@@ -26,7 +32,7 @@ _RETRIES = 8
 """Conflicts are expected, because the operator's status writes also change the resourceVersion."""
 
 
-async def stored(api: KubeApi, wanted: Json) -> Json:
+async def read_live_object(api: KubeApi, wanted: Json) -> Json:
     """Read the live object with the kind, namespace and name of `wanted`. Return {} if there is none."""
     metadata = wanted["metadata"]
     try:
@@ -48,34 +54,40 @@ def header_of(manifest: Json) -> Json:
     return {key: value for key, value in manifest.items() if key != "spec"}
 
 
-def ref_of(wanted: WantedObject) -> ObjectRef:
+def ref_of(managed: ManagedObject) -> ObjectRef:
     """Return the resource, namespace and name of the wanted object."""
-    resource = KINDS[wanted.header["kind"]]
+    resource = KINDS[managed.header["kind"]]
     return ObjectRef(
-        resource, wanted.header["metadata"]["namespace"], wanted.header["metadata"]["name"]
+        resource, managed.header["metadata"]["namespace"], managed.header["metadata"]["name"]
     )
 
 
-async def write(api: KubeApi, change: ObjectChange) -> Json:
+async def apply_change(api: KubeApi, change: ObjectChange) -> Json:
     """Apply one change, and return the object as the apply has left it.
 
     Raises Conflict if an existing object has changed since the Job read it.
     """
-    wanted = change.wanted
-    ref = ref_of(change.wanted)
-    current = change.wanted.before
+    wanted = change.managed
+    ref = ref_of(change.managed)
+    current = change.managed.live_object
     annotations = {RECORD_ANNOTATION: change.record.model_dump_json(exclude_defaults=True)}
     # First make the Job the owner of the fields that it takes over from other owners.
-    if change.taken_over:
-        takeover: Json = {"managedFields": handed_over(current, CHART_MANAGER, change.taken_over)}
-        if change.interim_record:
+    if change.take_over_from:
+        takeover: Json = {
+            "managedFields": managed_fields_after_takeover(
+                current, CHART_MANAGER, change.take_over_from
+            )
+        }
+        if change.record_during_takeover:
             # Record the earlier owners in the same request, in case the Job dies before the apply.
             takeover["annotations"] = {
-                RECORD_ANNOTATION: change.interim_record.model_dump_json(exclude_defaults=True)
+                RECORD_ANNOTATION: change.record_during_takeover.model_dump_json(
+                    exclude_defaults=True
+                )
             }
         current = await api.merge(ref, {"metadata": takeover | _precondition(current)})
     metadata = {**wanted.header["metadata"], "annotations": annotations, **_precondition(current)}
-    spec = {"spec": nest(change.applied)} if change.applied else {}
+    spec = {"spec": nest(change.fields_to_apply)} if change.fields_to_apply else {}
     body = {**wanted.header, "metadata": metadata, **spec}
     after = await api.apply(ref.resource, ref.namespace, body, manager=CHART_MANAGER)
     if change.restored_owners:
@@ -85,13 +97,13 @@ async def write(api: KubeApi, change: ObjectChange) -> Json:
 
 def print_change(log: JobLog, change: ObjectChange, after: Json) -> None:
     """Name the fields that a write has changed, and the owners that it has overridden."""
-    old = change.wanted.live
+    old = change.managed.live_fields
     new = flatten(after["spec"])
     changed = ", ".join(path for path in sorted(old | new) if old.get(path) != new.get(path))
     outcome = f"changed: {changed}" if changed else "unchanged"
-    log.print_line(f"{title(after)} {outcome if change.wanted.before else 'created'}")
+    log.print_line(f"{kind_and_name(after)} {outcome if change.managed.live_object else 'created'}")
     for text in describe_overridden_fields(change):
-        log.print_note(f"warning: {title(after)}: {text}")
+        log.print_note(f"warning: {kind_and_name(after)}: {text}")
 
 
 async def _hand_back(api: KubeApi, change: ObjectChange) -> None:
@@ -99,15 +111,15 @@ async def _hand_back(api: KubeApi, change: ObjectChange) -> None:
 
     Otherwise a GitOps tool could neither change nor remove those fields.
     """
-    if current := await stored(api, change.wanted.header):
+    if current := await read_live_object(api, change.managed.header):
         returned = {
             path: earlier
             for path, earlier in change.restored_owners.items()
-            if CHART_MANAGER in owners(current, path)
+            if CHART_MANAGER in field_managers(current, path)
         }
-        managers = handed_back(current, CHART_MANAGER, returned)
+        managers = managed_fields_after_return(current, CHART_MANAGER, returned)
         metadata = {"managedFields": managers, **_precondition(current)}
-        await api.merge(ref_of(change.wanted), {"metadata": metadata})
+        await api.merge(ref_of(change.managed), {"metadata": metadata})
 
 
 def _precondition(obj: Json) -> Json:

@@ -31,9 +31,9 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, ObjectRef
 
-Release = tuple[int, int]
+KubernetesRelease = tuple[int, int]
 
-FIRST_WITH_POLICY: Final[Release] = (1, 38)
+FIRST_RELEASE_WITH_POLICY: Final[KubernetesRelease] = (1, 38)
 """The first release that knows the file."""
 
 FILE_NAME: Final = "storage-compression.yaml"
@@ -115,16 +115,16 @@ def read_version(answer: Mapping[str, Any]) -> ApiServerStatus | None:
     )
 
 
-def _dotted(release: Release) -> str:
+def _dotted(release: KubernetesRelease) -> str:
     return f"{release[0]}.{release[1]}"
 
 
-def _release(text: str | None) -> Release:
+def _release(text: str | None) -> KubernetesRelease:
     match = _RELEASE.match(text or "")
     return (int(match[1]), int(match[2])) if match else (0, 0)
 
 
-def _effective_release(server: ApiServerStatus) -> Release:
+def _effective_release(server: ApiServerStatus) -> KubernetesRelease:
     """Return the older of the release that an API server runs and the one that it emulates."""
     return min(_release(server.version), _release(server.emulation or server.version))
 
@@ -141,10 +141,10 @@ def _describe_server(server: ApiServerStatus) -> str:
 
 def can_compress(server: ApiServerStatus) -> bool:
     """Whether the release that an API server runs, or emulates, has compression."""
-    return _effective_release(server) >= FIRST_WITH_POLICY
+    return _effective_release(server) >= FIRST_RELEASE_WITH_POLICY
 
 
-def unreleased_field(spec: StorageCompressionSpec) -> Condition | None:
+def unreleased_field_condition(spec: StorageCompressionSpec) -> Condition | None:
     """Why no release can apply the policy; None where 1.38 can."""
     for index, entry in enumerate(spec.resources):
         if entry.rewrite == Rewrite.ON_WRITE:
@@ -156,7 +156,7 @@ def unreleased_field(spec: StorageCompressionSpec) -> Condition | None:
     return None
 
 
-def load_refusal(
+def why_server_cannot_load(
     spec: StorageCompressionSpec, server: ApiServerStatus | Condition
 ) -> Condition | None:
     """Why an API server of this version cannot apply the policy; None where it can.
@@ -166,7 +166,7 @@ def load_refusal(
     The condition is False if the policy is known not to load, and Unknown (None) if the release or its minimum
     compatibility version is not known. A policy that compresses nothing needs neither.
     """
-    if refusal := unreleased_field(spec):
+    if refusal := unreleased_field_condition(spec):
         return refusal
     algorithms = [CompressionAlgorithm(entry.algorithm) for entry in spec.resources]
     # FIRST_READER has, for each algorithm that compresses, the first release that can read its values.
@@ -206,33 +206,33 @@ def load_refusal(
     return None
 
 
-def published(name: str, server: ApiServerStatus | Condition) -> Condition:
+def published_condition(name: str, server: ApiServerStatus | Condition) -> Condition:
     """The condition Published of a ConfigMap that has the file, with what is known of who may load it."""
     message = f"ConfigMap {name} has the file"
     if isinstance(server, ApiServerStatus):
         message += f"; {_describe_server(server)}, "
-        if _effective_release(server) < FIRST_WITH_POLICY:
-            first = _dotted(FIRST_WITH_POLICY)
+        if _effective_release(server) < FIRST_RELEASE_WITH_POLICY:
+            first = _dotted(FIRST_RELEASE_WITH_POLICY)
             message += f"and cannot load it: KEP-6264 begins with release {first}"
         else:
             message += "and behind a load balancer other replicas may differ"
     return Condition(True, "Published", message)
 
 
-def is_owned(found: Json, owner: ObjectRef) -> bool:
+def is_owned(existing: Json, owner: ObjectRef) -> bool:
     """Whether a ConfigMap belongs to the object: no other is ever written."""
     return any(
-        each.get("uid") == owner.uid for each in found["metadata"].get("ownerReferences") or ()
+        each.get("uid") == owner.uid for each in existing["metadata"].get("ownerReferences") or ()
     )
 
 
-def corrected(found: Json) -> PolicyFile | None:
+def corrected_policy_file(existing: Json) -> PolicyFile | None:
     """Return the replacement for a ConfigMap's file with which no API server starts, or None for a good one.
 
     The replacement has the same meaning. Where Kubernetes cannot express that, it is empty, and the file is
     withdrawn.
     """
-    data = (found.get("data") or {}).get(FILE_NAME, "").encode()
+    data = (existing.get("data") or {}).get(FILE_NAME, "").encode()
     try:
         converted = convert(data)
     except InvalidInput:
@@ -242,12 +242,14 @@ def corrected(found: Json) -> PolicyFile | None:
     return None if converted == data else PolicyFile(valid, data=converted, hash=digest)
 
 
-def config_map(name: str, owner: ObjectRef, file: PolicyFile, found: Json | None) -> Json:
-    """Return the ConfigMap as it should be. `found` is the existing one, whose other metadata stays.
+def config_map_manifest(
+    name: str, owner: ObjectRef, file: PolicyFile, existing: Json | None
+) -> Json:
+    """Return the ConfigMap as it should be. `existing` is the existing one, whose other metadata stays.
 
     The garbage collector deletes it with its owner.
     """
-    metadata = found["metadata"] if found else {}
+    metadata = existing["metadata"] if existing else {}
     reference = {
         "apiVersion": owner.resource.api_version,
         "kind": owner.resource.kind,
@@ -259,7 +261,7 @@ def config_map(name: str, owner: ObjectRef, file: PolicyFile, found: Json | None
     wanted = {
         "apiVersion": CONFIG_MAPS.api_version,
         "kind": CONFIG_MAPS.kind,
-        **(found or {}),
+        **(existing or {}),
         "metadata": {
             "name": name,
             "namespace": owner.namespace,

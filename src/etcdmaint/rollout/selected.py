@@ -17,10 +17,10 @@ from etcdmaint.compression.policy_selectors import (
     parse_selector,
 )
 
-Selected = Mapping[str, bool]
+ResourceSelection = Mapping[str, bool]
 """By selector, whether its resources were compressed. The most specific selector counts."""
 
-ANYTHING: Final[Selected] = {"*.*": True}
+ALL_RESOURCES_SELECTED: Final[ResourceSelection] = {"*.*": True}
 """Stands for a policy that is not known. An API server reads all Secrets when it starts, and reports frames."""
 
 
@@ -30,19 +30,19 @@ def selected_by(policy: Policy) -> dict[str, bool]:
     return {format_selector(selector): rule.compresses for selector, rule in rules}
 
 
-def is_selected(selected: Selected | None, name: str) -> bool:
+def is_selected(selected: ResourceSelection | None, name: str) -> bool:
     """Return whether a resource was compressed. A wildcard means those that no other selector names."""
     selectors = map(format_selector, covering_selectors(parse_selector(name)))
     return next((selected[each] for each in selectors if selected and each in selected), False)
 
 
-def merge_selected(one: Selected | None, other: Selected) -> dict[str, bool]:
+def merge_selected(one: ResourceSelection | None, other: ResourceSelection) -> dict[str, bool]:
     """Return what at least one of the two selects."""
     names = sorted({*(one or ()), *other})
     return {name: is_selected(one, name) or is_selected(other, name) for name in names}
 
 
-def selects_less(policy: Policy, selected: Selected | None) -> bool:
+def selects_less(policy: Policy, selected: ResourceSelection | None) -> bool:
     """Whether a policy leaves out anything that was compressed."""
     now = selected_by(policy)
     return any(

@@ -3,9 +3,9 @@
 `storage verify-downgrade` reads etcd, asks the API servers, and calls this (KEP-6264, Downgrade).
 A compressed value is a *frame*, and begins with a zero byte once decrypted. Two things must be proven:
 
-- No frame is stored (`judge`). Every value that the API server lists must have been read, at the same revision.
+- No frame is stored (`downgrade_findings`). Every value that the API server lists must have been read, at the same revision.
   Counters prove nothing, and neither does a scan that found nothing.
-- No API server goes on writing frames (`fleet_faults`). One of which that is not known is a reason to refuse.
+- No API server goes on writing frames (`why_servers_may_still_compress`). One of which that is not known is a reason to refuse.
 """
 
 from __future__ import annotations
@@ -33,18 +33,18 @@ _INTERNAL_NAMES: Final = frozenset(resource for _, resource in INTERNAL_RESOURCE
 
 
 @dataclass(frozen=True, slots=True)
-class ApiServer:
+class ApiServerFacts:
     """One API server: its URL, its release (`v1.38.0`), and the hash of its policy file.
 
-    `policy_hash` is "" if it reports that it has none, and None if it does not report. `process` is equal for
+    `policy_hash` is "" if it reports that it has none, and None if it does not report. `process_start_time` is equal for
     two URLs at which one process answers, and "" if that is not known.
     """
 
     url: str
     version: str
     policy_hash: str | None
-    process: str = ""
-    framed: frozenset[str] = frozenset()
+    process_start_time: str = ""
+    resources_seen_compressed: frozenset[str] = frozenset()
     """The resources of which it has read or written frames."""
 
     @property
@@ -69,8 +69,8 @@ class DowngradeFinding:
         return not self.faults
 
 
-def fleet_faults(
-    servers: Sequence[ApiServer],
+def why_servers_may_still_compress(
+    servers: Sequence[ApiServerFacts],
     known: int | None,
     policies: Sequence[Policy],
     resources: Sequence[tuple[str, str]],
@@ -83,7 +83,7 @@ def fleet_faults(
     faults = []
     if known is None:
         faults.append("how many API servers there are is not known")
-    elif known > (asked := len({server.process or server.url for server in servers})):
+    elif known > (asked := len({server.process_start_time or server.url for server in servers})):
         faults.append(
             f"there are {known} API servers and {asked} {'was' if asked == 1 else 'were'} asked: "
             "name each of them with --apiserver, by its own address"
@@ -118,7 +118,7 @@ def _selected(policy: Policy, resources: Sequence[tuple[str, str]]) -> str:
     )
 
 
-def judge(
+def downgrade_findings(
     statistics: StorageStatistics,
     listed: Mapping[str, int | str | None] | None,
     asked: Sequence[str] = (),

@@ -30,7 +30,7 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.process import kopf_loop
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.kube.leases import LeaseTiming
-from etcdmaint.rollout.migration.by_api import defragmentation
+from etcdmaint.rollout.migration.by_api import defrag_manifest
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from tests.cluster.objects import CONNECTION_API, DEFRAG_API, path_of
@@ -562,6 +562,6 @@ class _Chore:
         stage, self._runs = self._stage, self._runs + 1
         await stage.until(lambda: stage.api.up and stage.etcd.door, 300)
         cluster = story.default_setup(())[1]["clusterRef"]
-        run = defragmentation({"name": f"migration-{self._runs}"}, cluster)
+        run = defrag_manifest({"name": f"migration-{self._runs}"}, cluster)
         stage.api.serve("POST", path_of("etcddefrags", NAMESPACE), run)
         await stage.until(stage.is_idle, 900)

@@ -3,7 +3,7 @@
 A fake of server-side apply, for single fields. tests/cluster/test_connect_values.py uses the real one.
 """
 
-from etcdmaint.chart.change import WantedObject, last_applied
+from etcdmaint.chart.change import ManagedObject, record_or_default
 from etcdmaint.chart.decision import decide
 from etcdmaint.chart.fields import flatten, nest
 from etcdmaint.chart.model import CHART_MANAGER, RECORD_ANNOTATION, ChartValues
@@ -41,8 +41,8 @@ class Connection:
 
     def write(self, change):
         for path, who in self.owners.items():
-            who -= {CHART_MANAGER, *change.taken_over.get(path, ())}
-        for path, value in change.applied.items():
+            who -= {CHART_MANAGER, *change.take_over_from.get(path, ())}
+        for path, value in change.fields_to_apply.items():
             shared = self.owners[path] if self.fields.get(path) == value else set()
             self.fields[path], self.owners[path] = value, shared | {CHART_MANAGER}
         self.owners |= {
@@ -61,13 +61,13 @@ def job(mode="", values=(), *, policy=True, force=False, flags=()):
 
     def step(obj):
         given = ChartValues(mode=mode, policy=policy, forceConflicts=force)
-        it = WantedObject(
+        it = ManagedObject(
             {"kind": obj.kind}, obj.stored(), obj.preset, dict(values), obj.found, dict(flags)
         )
-        change = decide(it, given, last_applied(it, given, None))
+        change = decide(it, given, record_or_default(it, given, None))
         if not change.conflicts:
             obj.write(change)
-            assert obj.fields == change.result
+            assert obj.fields == change.resulting_fields
         return change
 
     return step

@@ -6,8 +6,8 @@ import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
-from etcdmaint.chart.fields import nest, owners
-from etcdmaint.chart.model import AppliedValues
+from etcdmaint.chart.fields import field_managers, nest
+from etcdmaint.chart.model import LastAppliedRecord
 from etcdmaint.chart.writes import KINDS
 from etcdmaint.errors import ClusterNotReady, InvalidInput
 from etcdmaint.kube.client import Forbidden, Rejected
@@ -97,7 +97,7 @@ async def test_a_policy_by_hand_never_becomes_the_proof_of_protection(mode):
     cluster = Cluster(Policy(patch(NIGHTLY)))
     await cluster.run(mode=mode)
     (policy,) = (body for _, _, body in cluster.writes if body.get("kind") == Policy.kind)
-    assert not AppliedValues.of(policy).protects_without_mode
+    assert not LastAppliedRecord.from_annotation(policy).protects_without_mode
 
 
 @pytest.mark.parametrize(("first", "expected"), [(job(), {"dryRun": True}), (protected(), {})])
@@ -110,7 +110,10 @@ async def test_a_policy_that_values_bring_back_is_dry_in_a_trial(first, expected
 async def test_only_the_last_write_records_that_the_policy_was_created():
     cluster = Cluster()
     await cluster.run()
-    records = [(body["kind"], AppliedValues.of(body).policy) for _, _, body in cluster.writes]
+    records = [
+        (body["kind"], LastAppliedRecord.from_annotation(body).policy)
+        for _, _, body in cluster.writes
+    ]
     assert records == [(Connection.kind, None), (Policy.kind, True), (Connection.kind, True)]
 
 
@@ -249,7 +252,10 @@ async def test_off_records_the_owner_of_a_field_in_the_write_that_takes_it():
     cluster = Cluster(Connection(protected(), patch({INTERVAL: "1h"})))
     await cluster.turn_off()
     verb, _, first = cluster.writes[0]
-    assert (verb, AppliedValues.of(first).overridden[INTERVAL].value) == ("merge", "1h")
+    assert (verb, LastAppliedRecord.from_annotation(first).overridden[INTERVAL].value) == (
+        "merge",
+        "1h",
+    )
 
 
 async def test_off_reports_a_failure_after_it_has_stopped_the_other_objects():
@@ -282,7 +288,7 @@ def test_only_a_change_on_the_host_removes_or_adds_a_field_of_a_connection(edit,
     protected()(connection)
     patch(edit)(connection)
     connection.found = host
-    assert job()(connection).result == after | ON
+    assert job()(connection).resulting_fields == after | ON
 
 
 async def test_off_reaches_every_object_that_exists_also_if_its_etcd_is_away():
@@ -318,7 +324,9 @@ async def test_an_invalid_new_policy_keeps_the_connection_from_being_created():
 async def test_after_off_a_field_goes_back_to_its_owner():
     cluster = Cluster(Policy(protected(), patch({"suspend": False}), job("off")))
     await cluster.run(mode="protect")
-    assert owners(await cluster.get(KINDS[Policy.kind], "ns", "main"), "suspend") == {"person"}
+    assert field_managers(await cluster.get(KINDS[Policy.kind], "ns", "main"), "suspend") == {
+        "person"
+    }
 
 
 async def test_off_stops_the_objects_of_both_etcds():

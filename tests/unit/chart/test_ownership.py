@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.chart.fields import owners
+from etcdmaint.chart.fields import field_managers
 from etcdmaint.chart.model import CHART_MANAGER, RECORD_ANNOTATION
 from etcdmaint.chart.writes import KINDS
 from etcdmaint.kube.resources import FIELD_MANAGER
@@ -41,7 +41,7 @@ def test_the_job_does_not_own_a_default_of_the_crd():
     connection = Connection(protected())
     connection.fields["maxTurn"], connection.owners["maxTurn"] = "9m", set()
     connection.write = lambda _: None  # The fake would not set the default again.
-    assert job()(connection).applied == HOST | ON
+    assert job()(connection).fields_to_apply == HOST | ON
 
 
 async def test_after_off_a_field_does_not_go_back_if_another_owner_has_just_taken_it():
@@ -58,7 +58,9 @@ async def test_after_off_a_field_does_not_go_back_if_another_owner_has_just_take
 
     cluster.apply = apply_and_patch
     await cluster.run(mode="protect")
-    assert owners(await cluster.get(KINDS[Policy.kind], "ns", "main"), "suspend") == {"person"}
+    assert field_managers(await cluster.get(KINDS[Policy.kind], "ns", "main"), "suspend") == {
+        "person"
+    }
 
 
 async def turn_off(connection):
@@ -83,13 +85,13 @@ async def test_after_off_as_the_first_job_the_host_and_the_flags_are_no_changes(
         connection.found = None
         job("off")(connection)
     connection.found = HOST | SERVER_NAME
-    assert job("off", flags=PORT)(connection).result == HOST
+    assert job("off", flags=PORT)(connection).resulting_fields == HOST
     connection.found = HOST | {"tls.serverName": "renamed"}
-    assert job("off", flags=PORT)(connection).result == connection.found
+    assert job("off", flags=PORT)(connection).resulting_fields == connection.found
 
 
 async def test_off_after_an_earlier_job_hides_no_change_of_the_host_or_the_flags():
     connection = Connection(protected())
     await turn_off(connection)
     connection.found = HOST | SERVER_NAME
-    assert job("off", flags=PORT)(connection).result == HOST | SERVER_NAME | PORT
+    assert job("off", flags=PORT)(connection).resulting_fields == HOST | SERVER_NAME | PORT

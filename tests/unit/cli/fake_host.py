@@ -8,7 +8,7 @@ from etcdmaint.host.api_server_manifest import FILE_FLAG, dump
 from etcdmaint.host.compression_install import compression_file_path
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import LEASES
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import ApiServerSet, LoadedPolicy, ObservedApiServer
 from tests.unit.cli.fake_operator import CLUSTER
 from tests.unit.cli.fake_plane import FakePlane
 from tests.unit.compression.policies import SPEC
@@ -27,7 +27,7 @@ class Host(FakePlane):
         self.path.parent.mkdir()
         self.path.write_text(MANIFEST)
         self.file, self.spec = compression_file_path(self.path), SPEC
-        self.server = FleetServer(ADDRESS, VERSION, LoadedPolicy("", "0"))
+        self.server = ObservedApiServer(ADDRESS, VERSION, LoadedPolicy("", "0"))
         self.other = replace(self.server, address="192.0.2.2:6443")
         self.lease, self.migrations, self.broken = None, [], None
         self._running = self.path.read_text()
@@ -56,7 +56,7 @@ class Host(FakePlane):
         if self.path.read_text() != self._running:
             self._running = self.path.read_text()
             self._restart()
-        self.fleet = Fleet((self.other, self.server), self.fleet.missing)
+        self.fleet = ApiServerSet((self.other, self.server), self.fleet.incomplete_reason)
         return super().for_server(address)
 
     async def list(self, resource, namespace="", *, labels="", **_):
@@ -66,7 +66,7 @@ class Host(FakePlane):
             ]
         if resource.kind == "StorageVersionMigration":
             return [] if labels else self.migrations
-        self.fleet = Fleet((self.other, self.server), self.fleet.missing)
+        self.fleet = ApiServerSet((self.other, self.server), self.fleet.incomplete_reason)
         return await super().list(resource, namespace)
 
     async def get(self, resource, namespace, name, **_):
@@ -88,4 +88,4 @@ class Host(FakePlane):
         digest = file_hash(self.file.read_bytes()) if FILE_FLAG in self._running else ""
         self.loop.now += 1
         loaded = LoadedPolicy(digest, str(self.loop.now))
-        self.server = (digest and self.broken) or FleetServer(ADDRESS, VERSION, loaded)
+        self.server = (digest and self.broken) or ObservedApiServer(ADDRESS, VERSION, loaded)

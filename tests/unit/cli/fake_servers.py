@@ -1,7 +1,7 @@
 """Fake API servers. A test describes them as a Fleet, and they answer so that the product finds just that."""
 
 from etcdmaint.kube.client import Unavailable
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import ApiServerSet, LoadedPolicy, ObservedApiServer
 from tests.unit.handlers.compression.world import V1_38
 
 _METRIC = "apiserver_storage_compression_"
@@ -9,14 +9,16 @@ _METRIC = "apiserver_storage_compression_"
 
 def servers(file="", version=V1_38, framed=(), missing="", host="a.invalid"):
     """One API server. With `missing`, one more has an identity Lease and no address."""
-    loaded = LoadedPolicy(file, framed=frozenset(framed))
-    return Fleet((FleetServer(f"{host}:6443", version, loaded),), missing)
+    loaded = LoadedPolicy(file, resources_seen_compressed=frozenset(framed))
+    return ApiServerSet((ObservedApiServer(f"{host}:6443", version, loaded),), missing)
 
 
 def objects_of(fleet, now):
     """The objects that tell which API servers exist, by plural."""
     addresses = [each.address.split(":") for each in fleet.servers]
-    hosts = [host for host, _ in addresses] + [fleet.missing] * bool(fleet.missing)
+    hosts = [host for host, _ in addresses] + [fleet.incomplete_reason] * bool(
+        fleet.incomplete_reason
+    )
     renewed = {"renewTime": now.isoformat()}
     return {
         "leases": [{"metadata": {"name": host}, "spec": renewed} for host in hosts],
@@ -44,11 +46,13 @@ class FakeServer:
         return self._server.version
 
     async def get_text(self, _path):
-        if (loaded := self._server.loaded) is None:
+        if (loaded := self._server.loaded_policy) is None:
             raise Unavailable(self._server.fault)
-        lines = [f"process_start_time_seconds {loaded.started}"] * bool(loaded.started)
+        lines = [f"process_start_time_seconds {loaded.process_start_time}"] * bool(
+            loaded.process_start_time
+        )
         lines += [f'{_METRIC}last_config_info{{hash="{loaded.hash}"}} 1'] * bool(loaded.hash)
-        for name in loaded.framed:
+        for name in loaded.resources_seen_compressed:
             lines.append(f'{_METRIC}operations_total{{outcome="deflate",resource="{name}"}} 1')
         return "\n".join(lines)
 

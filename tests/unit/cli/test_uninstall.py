@@ -9,7 +9,7 @@ from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
 from etcdmaint.chart.model import CHART_MANAGER
 from etcdmaint.chart.secrets import MADE_BY
-from etcdmaint.chart.uninstall.leftovers import mark_connections, release_lease
+from etcdmaint.chart.uninstall.leftovers import mark_connections_unknown, release_lease
 from etcdmaint.cli.commands import finalizers
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.kube.client import Forbidden
@@ -172,7 +172,7 @@ async def test_only_what_the_operator_kept_up_to_date_becomes_unknown(before, af
     scene.put(ETCD_CONNECTIONS, {"metadata": {"name": "new"}, "status": {"observedGeneration": -1}})
     scene.disturb = lambda: scene.conflicts or scene.put(ETCD_CONNECTIONS, connection)
     for _ in range(2):
-        await mark_connections(scene, ["ns"])
+        await mark_connections_unknown(scene, ["ns"])
     status = connection["status"]
     assert (status["protected"], status["members"]) == (after, [{"name": "a"}])
     assert [each["status"] for each in status["conditions"]] == ["Unknown", "Unknown", "True"]

@@ -13,7 +13,7 @@ import pytest
 
 from etcdmaint.cli import app
 from etcdmaint.compression.frame import encode
-from etcdmaint.rollout.servers.fleet import Fleet
+from etcdmaint.rollout.servers.fleet import ApiServerSet
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, compress
 from tests.unit.cli.fake_host import Host
 from tests.unit.cli.fake_operator import COMPLETE, FakeOperator, deflate, report
@@ -317,7 +317,9 @@ COMMANDS = {
             "old release": Guard(
                 "needs Kubernetes 1.38", lambda it: it.change("other", version=V1_37)
             ),
-            "API server down": Guard("2 of 3", lambda it: setattr(it, "fleet", Fleet(missing="c"))),
+            "API server down": Guard(
+                "2 of 3", lambda it: setattr(it, "fleet", ApiServerSet(incomplete_reason="c"))
+            ),
             "another cluster": Guard("another API server's etcd", another_cluster),
             "another host": Guard("not one of", lambda it: it.change("server", address="a:6443")),
             "lease": Guard("could not be acquired", Host.take_lease),

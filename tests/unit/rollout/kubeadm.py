@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from etcdmaint.kube.resources import CONFIG_MAPS
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import ApiServerSet, LoadedPolicy, ObservedApiServer
 from etcdmaint.rollout.servers.kubeadm import survives_upgrade
 from tests.unit.kube.api_servers.fakes import put_pod
 from tests.unit.kube.fakes import FakeApi
@@ -23,5 +23,7 @@ async def condition(configuration, release="v1.38.0", loaded="sha256:a", min_siz
         api.put(
             CONFIG_MAPS, {"metadata": metadata, "data": {"ClusterConfiguration": configuration}}
         )
-    fleet = Fleet((FleetServer("a:6443", {"gitVersion": release}, LoadedPolicy(loaded)),))
+    fleet = ApiServerSet(
+        (ObservedApiServer("a:6443", {"gitVersion": release}, LoadedPolicy(loaded)),)
+    )
     return await survives_upgrade(api, fleet, policy(min_size))

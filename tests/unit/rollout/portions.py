@@ -1,6 +1,6 @@
-"""Runs `Batches` on a model of etcd, for values whose sizes are upper bounds."""
+"""Runs `BatchedRewrite` on a model of etcd, for values whose sizes are upper bounds."""
 
-from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker
+from etcdmaint.rollout.rewrite.batches import BatchedRewrite, RoomMaker
 from etcdmaint.rollout.rewrite.worklist import Worklist
 
 
@@ -8,6 +8,6 @@ async def migrate_in_portions(values, writer, *, history=0):
     """`writer` has the coroutines `usage`, `write`, `compact` and `defragment`."""
     work = Worklist()
     work.add(values)
-    work.is_exact = False
+    work.has_exact_sizes = False
     maker = RoomMaker(writer.compact, writer.defragment)
-    await Batches(work, writer.usage, writer.write, maker, history).run()
+    await BatchedRewrite(work, writer.usage, writer.write, maker, history).run()

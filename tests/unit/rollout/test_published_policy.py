@@ -19,12 +19,12 @@ from etcdmaint.compression.policy import Policy, parse_with_problems
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.rollout.published_policy import (
     PolicyFile,
-    config_map,
+    config_map_manifest,
     is_owned,
-    load_refusal,
-    published,
+    published_condition,
     read_policy,
     read_version,
+    why_server_cannot_load,
 )
 from tests.unit.api.cases import Case
 from tests.unit.api.compression_cases import ADMITTED, KEP_SAMPLE, entry, policy
@@ -197,7 +197,7 @@ def test_a_file_waits_for_a_release_that_starts_with_it(
     """One that compresses nothing starts at any; what is not known is no yes."""
     parsed = file_of(spec).spec
     assert parsed is not None
-    refusal = load_refusal(parsed, version)
+    refusal = why_server_cannot_load(parsed, version)
     assert (refusal and refusal.reason) == reason
     if refusal is not None:
         known = reason in ("MinCompatibilityTooLow", "FieldTooNew")
@@ -212,7 +212,7 @@ def test_the_gate_agrees_with_the_reader_of_the_file(oldest: int) -> None:
     faults = parse_with_problems(
         file.data, stage=Stage.ALPHA, min_compatibility_version=f"1.{oldest}"
     )[1]
-    assert (load_refusal(file.spec, server(oldest + 1, oldest)) is None) == (not faults)
+    assert (why_server_cannot_load(file.spec, server(oldest + 1, oldest)) is None) == (not faults)
 
 
 def test_the_refusal_says_what_is_there_what_is_needed_and_where() -> None:
@@ -220,7 +220,7 @@ def test_the_refusal_says_what_is_there_what_is_needed_and_where() -> None:
     spec, version = file_of(KEP_SAMPLE).spec, read_version(V1_37)
     assert spec is not None
     assert version is not None
-    refusal = load_refusal(spec, version)
+    refusal = why_server_cannot_load(spec, version)
     assert refusal is not None
     for words in (
         "v1.37.2, minimum compatibility version 1.36",
@@ -241,7 +241,7 @@ def test_the_refusal_says_what_is_there_what_is_needed_and_where() -> None:
 )
 def test_a_published_file_is_told_with_who_can_load_it(version: Any, words: str) -> None:
     """A release without the proposal does not start with the flag."""
-    found = published("x", version)
+    found = published_condition("x", version)
     assert found.status is True
     assert words in found.message
 
@@ -280,21 +280,21 @@ def _binary_data(obj: dict[str, Any]) -> None:
 def test_whatever_another_client_changed_in_a_config_map_is_put_right(change: Any) -> None:
     """Byte-stable otherwise, and what people note in its metadata stays."""
     file = file_of(KEP_SAMPLE)
-    made = config_map("x", REF, file, None)
-    assert config_map("x", REF, file, made) == made
+    made = config_map_manifest("x", REF, file, None)
+    assert config_map_manifest("x", REF, file, made) == made
     assert is_owned(made, REF)
     changed = copy.deepcopy(made)
     change(changed)
-    assert config_map("x", REF, file, changed) == made
+    assert config_map_manifest("x", REF, file, changed) == made
     noted = copy.deepcopy(made)
     noted["metadata"]["annotations"]["team"] = noted["metadata"]["labels"]["team"] = "storage"
     noted["metadata"]["resourceVersion"] = "7"
-    assert config_map("x", REF, file, noted) == noted
+    assert config_map_manifest("x", REF, file, noted) == noted
 
 
 @pytest.mark.parametrize("owners", [None, [], [{"uid": "uid-2"}]])
 def test_a_config_map_of_another_owner_is_not_ours(owners: Any) -> None:
-    foreign = config_map("x", REF, file_of(KEP_SAMPLE), None)
+    foreign = config_map_manifest("x", REF, file_of(KEP_SAMPLE), None)
     foreign["metadata"]["ownerReferences"] = owners
     assert not is_owned(foreign, REF)
 

@@ -192,5 +192,5 @@ def test_a_single_batch_is_not_called_too_large_to_fit_at_once():
         values=1000,
         sizes=ValueSizes(),
     )
-    in_one_batch = replace(found, batches=1, effort=BatchForecast(1).effort(300))
+    in_one_batch = replace(found, batches=1, effort=BatchForecast(1).describe_effort(300))
     assert in_one_batch.conclusion.startswith("needs a compaction first")

@@ -27,7 +27,7 @@ _IGNORE_HOOKS = ("kubectl", "kustomize-controller")
 class UninstallHook:
     """What the Job's own object says about it.
 
-    `by_argo` means that Argo CD has created the Job. `applied_as_manifest` means that a tool which ignores
+    `is_created_by_argo` means that Argo CD has created the Job. `applied_as_manifest` means that a tool which ignores
     hooks has created it.
 
     Nothing here proves that Helm has created it. Helm keeps a release's state in Secrets, which this Job must
@@ -37,8 +37,8 @@ class UninstallHook:
 
     job: ObjectRef
     deployment: ObjectRef
-    created: str
-    by_argo: bool
+    job_created_at: str
+    is_created_by_argo: bool
     applied_as_manifest: bool
     stops_operator: bool
     """False for a hook that acts only after the Deployment is deleted."""
@@ -63,14 +63,14 @@ class UninstallHook:
         return cls(
             job=job,
             deployment=replace(deployment, name=annotations.get(_OPERATOR, deployment.name)),
-            created=metadata["creationTimestamp"],
-            by_argo=by_argo,
+            job_created_at=metadata["creationTimestamp"],
+            is_created_by_argo=by_argo,
             applied_as_manifest=any(each.startswith(_IGNORE_HOOKS) for each in creators),
             stops_operator=not post_delete,
             secrets_namespace=annotations.get(_SECRETS),
         )
 
-    async def obstacle(self, api: KubeApi) -> str | None:
+    async def reason_not_to_act(self, api: KubeApi) -> str | None:
         """Return why the Job must change nothing now, or None. Raises KubeError."""
         try:
             operator = (await read_checking_uid(api, self.deployment))["metadata"]
@@ -86,13 +86,13 @@ class UninstallHook:
         if not self.stops_operator:
             return f"Deployment {self.deployment} exists, and is not being deleted."
         # Both are in UTC, to the second.
-        if operator["creationTimestamp"] > self.created:
+        if operator["creationTimestamp"] > self.job_created_at:
             return f"Deployment {self.deployment} was installed after this Job was created."
         return None
 
     def _is_hook(self, operator: Json | None) -> bool:
         """Whether Argo CD or a Helm release runs the Job as a hook. `operator` is the Deployment's metadata."""
-        if self.by_argo:
+        if self.is_created_by_argo:
             return True  # it runs hooks, and makes no release
         # The Deployment's annotation shows a Helm release. If the Deployment is gone, one is assumed.
         released = operator is None or _RELEASE in nested_mapping(operator, "annotations")

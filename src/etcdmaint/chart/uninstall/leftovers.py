@@ -43,7 +43,7 @@ async def release_lease(api: KubeApi, ref: ObjectRef) -> None:
                 await api.merge(ref, {"metadata": version, "spec": {"holderIdentity": ""}})
 
 
-async def mark_connections(api: KubeApi, namespaces: Sequence[str]) -> None:
+async def mark_connections_unknown(api: KubeApi, namespaces: Sequence[str]) -> None:
     """Set the conditions of the EtcdConnections in these namespaces to Unknown. Raises KubeError."""
     for namespace in namespaces:
         with suppress(NotFound):  # the kind itself is not installed

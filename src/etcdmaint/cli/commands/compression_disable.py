@@ -72,7 +72,7 @@ def disable(
             spec = {**(existing or {}).get("spec", {}), "migration": {"enabled": True}}
             # A manifest may keep spec.gateway after API servers have taken over. So refuse only if none of
             # them has loaded a policy file.
-            if spec.pop("gateway", {}).get("compress") and not fleet.files:
+            if spec.pop("gateway", {}).get("compress") and not fleet.loaded_policy_hashes:
                 raise click.ClickException(
                     "gateways compress in this cluster: use `etcdmaint gateway disable`"
                 )

@@ -73,7 +73,9 @@ def enable(
             # This raises unless all API servers are up, can compress, and store their objects in this etcd.
             fleet = await plane.proven_fleet()
             existing = await plane.objects.find_unless_elsewhere()
-            if existing is None and any(each.loaded and each.loaded.hash for each in fleet.servers):
+            if existing is None and any(
+                each.loaded_policy and each.loaded_policy.hash for each in fleet.servers
+            ):
                 raise click.ClickException(
                     "the API servers have a compression file that no StorageCompressionConfiguration "
                     "describes, and a new policy would stop compressing all else: first apply an object "

@@ -2,7 +2,7 @@
 
 The *policy* says which resources are compressed, and each API server loads it from a file. The *fleet*, all API
 servers, has *converged* when each has loaded the current one. The *migration* then rewrites the stored objects.
-*Gateways* are proxies that compress for API servers that are `too_old` to do it themselves.
+*Gateways* are proxies that compress for API servers that are `addresses_before_1_38` to do it themselves.
 """
 
 from __future__ import annotations
@@ -93,30 +93,39 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
     from etcdmaint.api.metadata import generation_of
     from etcdmaint.cli.compression.plan import file_of
     from etcdmaint.compression.policy_selectors import format_selector
-    from etcdmaint.rollout.servers.fleet import BEHIND_GATEWAY, converged, read_fleet, server_rows
+    from etcdmaint.rollout.servers.fleet import (
+        BEHIND_GATEWAY,
+        converged_condition,
+        read_api_servers,
+        server_rows,
+    )
     from etcdmaint.rollout.servers.kubeadm import survives_upgrade
 
     async with connection.kubernetes.api() as api:
         objects = CompressionObject(api, connection.object_name)
         obj = await objects.find_unless_elsewhere() or {}
-        fleet = await read_fleet(api)
+        fleet = await read_api_servers(api)
         spec = obj.get("spec", {})
         reported = StorageCompressionStatus.from_object(obj)
         policy = file_of(spec).policy
         # Whether `kubeadm upgrade` would keep the API servers' flags; None if that does not apply.
         upgrade = await survives_upgrade(api, fleet, policy)
-    convergence = converged(fleet, policy)
+    convergence = converged_condition(fleet, policy)
     # A status is True, False, or None for unknown.
     problems = [] if convergence.status else [convergence.message]
     if convergence.status is False and not obj:
         problems = ["no StorageCompressionConfiguration describes the file of the API servers"]
-    elif problems and "gateway" in spec and ("migration" not in spec or fleet.too_old):
+    elif (
+        problems and "gateway" in spec and ("migration" not in spec or fleet.addresses_before_1_38)
+    ):
         problems = ["this policy is for gateways: see `etcdmaint gateway status`"]
     is_report_current = not obj or reported.observed_generation == generation_of(obj)
     if not is_report_current:
         problems.append("the operator has not seen this policy yet")
     ready = find_condition(reported.conditions if is_report_current else (), "Ready") or {}
-    if ready.get("status") == "False" and (fleet.too_old or ready.get("reason") == "Forbidden"):
+    if ready.get("status") == "False" and (
+        fleet.addresses_before_1_38 or ready.get("reason") == "Forbidden"
+    ):
         # The operator knows its own rights, and the gateways.
         problems = [str(ready.get("message"))]
     problems += [

@@ -17,7 +17,7 @@ from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
 from etcdmaint.chart.secrets import delete_secrets
 from etcdmaint.chart.uninstall.hook import UninstallHook
-from etcdmaint.chart.uninstall.leftovers import mark_connections, release_lease
+from etcdmaint.chart.uninstall.leftovers import mark_connections_unknown, release_lease
 from etcdmaint.cli import console
 from etcdmaint.cli.console import print_line, print_note
 from etcdmaint.cli.options import (
@@ -113,7 +113,7 @@ async def _uninstall(
     hook = None
     if job:
         hook = await UninstallHook.read(api, ObjectRef(JOBS, job.namespace, job.name), deployment)
-        if obstacle := await hook.obstacle(api):
+        if obstacle := await hook.reason_not_to_act(api):
             return f"Nothing was changed: {obstacle}"
     # `stops_operator` is false for a post-delete hook, which gets here only if the Deployment is deleted.
     if hook is None or hook.stops_operator:
@@ -121,13 +121,13 @@ async def _uninstall(
             await api.merge(deployment, {"spec": {"replicas": 0}}, "scale")
     await wait_for_release(api, lease, clock, patience=wait)
     # Check again, because the Deployment may have changed during the wait.
-    if hook and (obstacle := await hook.obstacle(api)):
+    if hook and (obstacle := await hook.reason_not_to_act(api)):
         return f"No finalizer was removed: {obstacle}"
     count = await strip(api, namespaces)
     # A person who runs this by hand may lack the rights for the next two changes. The finalizers are gone by
     # then, so a refusal only warns.
     try:
-        await mark_connections(api, namespaces)
+        await mark_connections_unknown(api, namespaces)
     except Forbidden as error:
         print_note(f"warning: EtcdConnections keep their last status: {error}")
     try:

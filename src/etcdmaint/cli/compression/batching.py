@@ -78,22 +78,24 @@ def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragm
     """Print how many batches the rewrite takes. Print nothing if all fits at once."""
     if work.fits_at_once(usage):
         return
-    if not work.is_exact:
+    if not work.has_exact_sizes:
         console.print_note(
             "this may take several batches. Without the keys of encrypted values, their number is not known"
         )
         return
     forecast = forecast_batches(work, usage, defragments=defragments)
-    text = f"etcd has little room. This takes {forecast.effort(history)}"
-    # `left` counts the values for which no batch is expected to have room.
-    if forecast.left:
-        left = format_count(forecast.left, "value")
+    text = f"etcd has little room. This takes {forecast.describe_effort(history)}"
+    # `values_without_room` counts the values for which no batch is expected to have room.
+    if forecast.values_without_room:
+        left = format_count(forecast.values_without_room, "value")
         text = f"etcd has too little room. This is expected to stop with about {left} left"
     if defragments:
         text += ". The members may be defragmented before each batch"
     else:
         with_defrag = forecast_batches(work, usage, defragments=True)
-        if not with_defrag.left and (forecast.left or with_defrag.batches < forecast.batches):
+        if not with_defrag.values_without_room and (
+            forecast.values_without_room or with_defrag.batches < forecast.batches
+        ):
             batches = format_count(with_defrag.batches, "batch", "batches")
             text += (
                 f". With defragmentations, it takes about {batches}. For that, interrupt it after a "

@@ -45,12 +45,16 @@ class ProposedRewrite:
 
         usage = await self._scan_and_measure()
         # Without values, without a measurement, or if all fits at once, there are no batches to forecast.
-        if self._first_pass is None or usage is None or self._first_pass.work.fits_at_once(usage):
+        if (
+            self._first_pass is None
+            or usage is None
+            or self._first_pass.worklist.fits_at_once(usage)
+        ):
             self.defragments = False
             return console.confirm(question, otherwise)
         # Ask this extra question only at a terminal. A script's answers are meant for the other questions.
         self.defragments &= bool(sys.stdin and sys.stdin.isatty())
-        forecast = partial(print_forecast, self._first_pass.work, usage, self.history)
+        forecast = partial(print_forecast, self._first_pass.worklist, usage, self.history)
         forecast(defragments=self.defragments)
         if not console.confirm(question, otherwise):
             return False
@@ -88,9 +92,9 @@ class ProposedRewrite:
                 )
                 # Do not keep an empty scan. It is from before the question, so it does not prove that no
                 # value is left.
-                if first_pass.work.values:
+                if first_pass.worklist.values:
                     usage = await measure_for_forecast(
-                        self.connection, self.scope, etcd, first_pass.work
+                        self.connection, self.scope, etcd, first_pass.worklist
                     )
                     self._first_pass = first_pass
                     return usage

@@ -26,19 +26,21 @@ async def refuse_after_the_move(kubernetes: Kubernetes, command: str) -> None:
     """
     from etcdmaint.host.api_server_manifest import FILE_FLAG
     from etcdmaint.kube.api_servers.known_servers import server_pods
-    from etcdmaint.rollout.servers.fleet import Fleet, read_fleet
+    from etcdmaint.rollout.servers.fleet import ApiServerSet, read_api_servers
 
     async with kubernetes.api() as api:
         try:
-            fleet = await read_fleet(api)
+            fleet = await read_api_servers(api)
         except KubeError as error:
-            fleet = Fleet(missing=str(error))
+            fleet = ApiServerSet(incomplete_reason=str(error))
         pods = fleet.pods
-        if fleet.missing and not fleet.servers:
+        if fleet.incomplete_reason and not fleet.servers:
             # Nothing was listed. Pods are usually not read through a gateway.
             with suppress(KubeError):
                 pods = await server_pods(api)
-    if fleet.files or (fleet.fault and any(pod.flags.get(FILE_FLAG) for pod in pods)):
+    if fleet.loaded_policy_hashes or (
+        fleet.fault and any(pod.flags.get(FILE_FLAG) for pod in pods)
+    ):
         raise click.ClickException(
             f"the API servers of this cluster compress by themselves: use `etcdmaint compression {command}`"
         )

@@ -15,8 +15,8 @@ from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG, VOLUME, 
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.quantities import format_count
-from etcdmaint.rollout.published_policy import PolicyFile, load_refusal, read_version
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, has_policy
+from etcdmaint.rollout.published_policy import PolicyFile, read_version, why_server_cannot_load
+from etcdmaint.rollout.servers.fleet import ApiServerSet, ObservedApiServer, has_policy
 
 FIRST_RELEASE: Final = "1.38"
 NO_ROLLBACK: Final = (
@@ -26,20 +26,20 @@ NO_ROLLBACK: Final = (
 )
 
 
-def needs_version_flag(file: PolicyFile, server: FleetServer) -> bool:
+def needs_version_flag(file: PolicyFile, server: ObservedApiServer) -> bool:
     """Whether this API server's minimum compatibility version is too low for the file."""
     version = read_version(server.version)
     assert file.spec is not None
-    return version is None or load_refusal(file.spec, version) is not None
+    return version is None or why_server_cannot_load(file.spec, version) is not None
 
 
-def warn_of_restarts(file: PolicyFile, fleet: Fleet) -> None:
+def warn_of_restarts(file: PolicyFile, fleet: ApiServerSet) -> None:
     """Say before the question that API servers need a restart; `print_host_steps` says how, after it."""
     if outdated := sum(not has_policy(each, file.policy) for each in fleet.servers):
         console.print_line(f"You will have to restart {format_count(outdated, 'API server')}.")
 
 
-async def print_host_steps(api: KubeApi, file: PolicyFile, fleet: Fleet) -> None:
+async def print_host_steps(api: KubeApi, file: PolicyFile, fleet: ApiServerSet) -> None:
     """Say how the API servers that do not have the file get it."""
     outdated = [each for each in fleet.servers if not has_policy(each, file.policy)]
     if not outdated:

@@ -173,9 +173,9 @@ class CompressionObject:
         from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
         from etcdmaint.api.vocabulary import RunPhase
         from etcdmaint.defrag.record import NOT_WAITING_REASONS
-        from etcdmaint.rollout.migration.by_api import defragmentation
+        from etcdmaint.rollout.migration.by_api import defrag_manifest
 
-        run = defragmentation({"generateName": "after-compression-"}, self._cluster)
+        run = defrag_manifest({"generateName": "after-compression-"}, self._cluster)
         created = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)
         name = created["metadata"]["name"]
         console.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")

@@ -36,24 +36,24 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import has_room
 from etcdmaint.host.api_server_manifest import ApiServerManifest
 from etcdmaint.quantities import format_list, format_size
-from etcdmaint.rollout.migration.room import fits
+from etcdmaint.rollout.migration.room import fits_condition
 from etcdmaint.rollout.plan import (
     EVENTS,
     MigrationPlan,
     ResourcePlan,
     group_and_plural,
-    unchanged,
+    unchanged_min_sizes,
 )
 from etcdmaint.rollout.published_policy import (
     PolicyFile,
     can_compress,
     read_version,
     render_policy,
-    unreleased_field,
+    unreleased_field_condition,
 )
 from etcdmaint.rollout.rewrite.worklist import Worklist
-from etcdmaint.rollout.selected import Selected
-from etcdmaint.rollout.servers.fleet import Fleet, read_fleet
+from etcdmaint.rollout.selected import ResourceSelection
+from etcdmaint.rollout.servers.fleet import ApiServerSet, read_api_servers
 from etcdmaint.storage.room.quota_usage import quota_usage_of_all_members
 from etcdmaint.storage.scan import ScanProgress
 
@@ -77,9 +77,9 @@ class ControlPlane:
         """Access to the StorageCompressionConfiguration."""
         return CompressionObject(self.api, self.connection.object_name)
 
-    async def proven_fleet(self) -> Fleet:
+    async def proven_fleet(self) -> ApiServerSet:
         """Return the API servers. Raises unless all are up, can compress, and store in this etcd."""
-        fleet = await read_fleet(self.api)
+        fleet = await read_api_servers(self.api)
         for each in fleet.servers:
             version = read_version(each.version)
             if each.version and not (version and can_compress(version)):
@@ -106,7 +106,7 @@ class ControlPlane:
         resource: str = "",
         since: int | None = None,
         settled: Collection[str] = (),
-        selected: Selected | None = None,
+        selected: ResourceSelection | None = None,
         work: Worklist | None = None,
     ) -> list[ResourcePlan]:
         """Compare the stored values with the policy, and return a row for each resource that is affected.
@@ -121,23 +121,23 @@ class ControlPlane:
             self.scope.object_reader,
             policy,
             framed,
-            settled=settled,
-            since=since,
-            keep=bool(resource or work),
-            selected=selected,
+            settled_resources=settled,
+            settled_after_revision=since,
+            keep_pending_values=bool(resource or work),
+            ever_selected=selected,
         )
 
         def take(entries: Iterable[KeyValue]) -> None:
             entries = list(entries)
             plan.add(entries)
             if work:
-                work.take(entries)
+                work.record_scanned(entries)
                 for row in plan.rows:
                     # Events are not rewritten: they expire.
                     if row.name != EVENTS:
                         work.add(row.pending)
-                        # `unread` values could not be decrypted, so their new sizes are not known.
-                        work.is_exact &= not row.unread
+                        # `unread_encrypted` values could not be decrypted, so their new sizes are not known.
+                        work.has_exact_sizes &= not row.unread_encrypted
                     row.pending.clear()
 
         progress = ScanProgress(work.spans) if work else plan.scan_of(resource)
@@ -146,7 +146,13 @@ class ControlPlane:
         return plan.rows
 
     async def show_effect(
-        self, obj: Json, policy: Policy, fleet: Fleet, *, force: bool, history: float | None = None
+        self,
+        obj: Json,
+        policy: Policy,
+        fleet: ApiServerSet,
+        *,
+        force: bool,
+        history: float | None = None,
     ) -> None:
         """Print the sizes under this policy. Unless forced, raise if growth is not shown to fit.
 
@@ -156,14 +162,14 @@ class ControlPlane:
         # While this file goes from host to host as the first policy, only it can have written the frames of
         # the resources that it compresses. Those frames follow the policy already.
         is_first_rollout = all(
-            s.loaded and s.loaded.hash in ("", policy.hash) for s in fleet.servers
+            s.loaded_policy and s.loaded_policy.hash in ("", policy.hash) for s in fleet.servers
         )
         framed = {
             name
-            for name in fleet.framed
+            for name in fleet.resources_seen_compressed
             if not (is_first_rollout and policy.rule_for(*group_and_plural(name)).compresses)
         }
-        settled = unchanged(status.min_sizes, policy)
+        settled = unchanged_min_sizes(status.min_sizes, policy)
         work = Worklist(self.scope.below_prefix.spans)
         rows = await self.plan(
             policy,
@@ -173,7 +179,7 @@ class ControlPlane:
             work=work,
         )
         _print_sizes(rows)
-        if any(row.growth for row in rows):
+        if any(row.growth_bytes for row in rows):
             await self._check_growth(rows, force=force)
         if history is not None and work.values:
             # The migration itself waits for a member that does not answer.
@@ -197,8 +203,8 @@ class ControlPlane:
         except ClusterNotHealthy as error:
             fault = f"it is not known whether the uncompressed values fit: {error}"
         else:
-            verdict = fits(rows, usage)
-            share = usage.share(sum(row.growth for row in rows))
+            verdict = fits_condition(rows, usage)
+            share = usage.share(sum(row.growth_bytes for row in rows))
             # True: the values fit. False: they do not. None: the size of encrypted values is not known.
             if verdict.status:
                 if any(row.growth_unknown for row in rows):
@@ -253,16 +259,16 @@ def file_of(spec: Json) -> PolicyFile:
     """Render the file of a spec. Raises ClickException where no API server would load it."""
     file = render_policy(parse(StorageCompressionSpec, spec))
     # A valid policy can still have a field that no released API server knows.
-    fault = unreleased_field(file.spec) if file.spec and file.valid.status else file.valid
+    fault = unreleased_field_condition(file.spec) if file.spec and file.valid.status else file.valid
     if fault is not None:
         raise click.ClickException(f"the policy cannot be used: {fault.message}")
     return file
 
 
 def _print_sizes(rows: Sequence[ResourcePlan]) -> None:
-    """Print each resource's size `now`, and `then` under the policy.
+    """Print each resource's size `pages_before`, and `pages_after` under the policy.
 
-    `stale` values have the wrong form. `unread` ones are encrypted, and may have it.
+    `stale` values have the wrong form. `unread_encrypted` ones are encrypted, and may have it.
     """
     if not rows:
         console.print_line("No stored value has to change its form.")
@@ -272,14 +278,14 @@ def _print_sizes(rows: Sequence[ResourcePlan]) -> None:
         (
             row.name,
             str(row.values),
-            f"up to {row.stale + row.unread}" if row.unread else str(row.stale),
-            format_size(row.now.bytes),
-            "unknown" if row.unread else format_size(row.then.bytes),
+            f"up to {row.stale + row.unread_encrypted}" if row.unread_encrypted else str(row.stale),
+            format_size(row.pages_before.bytes),
+            "unknown" if row.unread_encrypted else format_size(row.pages_after.bytes),
         )
         for row in rows
     ]
     console.print_table(columns, cells, numbers=frozenset(columns[1:]))
-    if any(row.unread for row in rows):
+    if any(row.unread_encrypted for row in rows):
         console.print_line("Sizes of encrypted values need the keys: give --encryption-config.")
     if stopped := [row.name for row in rows if row.rule and not row.rule.compresses]:
         why = " No wildcard selects secrets." if "secrets" in stopped else ""

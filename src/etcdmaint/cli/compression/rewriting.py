@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from etcdmaint.compression.gateway_policy import GatewayPolicy
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.types import Compare
-    from etcdmaint.rollout.rewrite.in_etcd import Goal, RewritePass, UnopenedKey
+    from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal, RewritePass, UnopenedKey
     from etcdmaint.storage.frames.count import FrameCount
 
 
@@ -128,7 +128,7 @@ async def rewrite_all(
         for _ in range(_MAX_PASSES):
             found = found or await find_values(scope, etcd, form, encrypted=encrypted)
             async with console.ProgressLine(
-                partial(_progress_of, found, len(found.work.values))
+                partial(_progress_of, found, len(found.worklist.values))
             ).shown():
                 await rewriter.write(found, maker)
             report = found.report
@@ -228,13 +228,13 @@ async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayP
     return GatewayPolicy.parse(kv.value), Compare.mod_revision(key, kv.mod_revision)
 
 
-async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
+async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> RewriteGoal:
     """Return what values have to become. Raises InvalidInput if no policy lets frames be written."""
     from etcdmaint.compression.gateway_policy import gateway_transformers
-    from etcdmaint.rollout.rewrite.in_etcd import Goal
+    from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal
 
     if form == BARE:
-        return Goal()
+        return RewriteGoal()
     policy, unchanged = await gateway_policy(scope, cluster)
     if not policy.compress:
         fault = (
@@ -242,7 +242,7 @@ async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
             "and its condition Converged"
         )
         raise InvalidInput("--to framed", fault)
-    return Goal(
+    return RewriteGoal(
         gateway_transformers(policy.policy, scope.keyspace.root), policy.compress, unchanged
     )
 

@@ -14,8 +14,8 @@ from etcdmaint.api.containers import command_line_of, containers_of
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import nested_mapping
-from etcdmaint.chart.fields import owners
-from etcdmaint.chart.writes import stored
+from etcdmaint.chart.fields import field_managers
+from etcdmaint.chart.writes import read_live_object
 from etcdmaint.cli import console
 from etcdmaint.cli.connect.store import store
 from etcdmaint.cli.source.connection import ConnectionOptions
@@ -194,7 +194,7 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
     An existing connection is changed only if it has this cluster's ID, or shares an endpoint with it.
     """
     spec = objects[0]["spec"]
-    if before := await stored(api, objects[0]):
+    if before := await read_live_object(api, objects[0]):
         is_same = EtcdConnectionStatus.from_object(before).cluster_id == cluster_id
         if not is_same and set(spec["endpoints"]).isdisjoint(before["spec"]["endpoints"]):
             raise click.ClickException(
@@ -211,7 +211,7 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
                 f"warning: spec.maxTurn stays {existing_limit}, but the liveness probe allows only {limit}"
             )
         # Server-side apply would remove a volumeSize that an earlier release has written.
-        if owners(before, "volumeSize") == {FIELD_MANAGER}:
+        if field_managers(before, "volumeSize") == {FIELD_MANAGER}:
             spec["volumeSize"] = before["spec"]["volumeSize"]
     for each in objects:
         try:

@@ -51,7 +51,7 @@ async def with_readers(
     try:
         if kubernetes:
             from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
-            from etcdmaint.rollout.servers.readers import old_servers
+            from etcdmaint.rollout.servers.readers import servers_before_1_38
 
             prefix = keyspace.root.decode("utf-8", "replace")
             timeout = connection.command_timeout
@@ -60,7 +60,7 @@ async def with_readers(
                 if not (
                     why := await why_not_proven_own_etcd(cluster, api, prefix, timeout=timeout)
                 ):
-                    old = await old_servers(api)
+                    old = await servers_before_1_38(api)
                     # The facts come from a sample, which may have missed the frames.
                     if old and not framed:
                         framed = await _missed_by_sample(api, old[0], cluster, keyspace)

@@ -54,13 +54,13 @@ from etcdmaint.observability import metrics
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.gateway_control import controls_gateways
 from etcdmaint.rollout.published_policy import can_compress, read_version
-from etcdmaint.rollout.reconcile.report import reversible
-from etcdmaint.rollout.servers.fleet import read_fleet
+from etcdmaint.rollout.reconcile.report import reversible_condition
+from etcdmaint.rollout.servers.fleet import read_api_servers
 from etcdmaint.rollout.servers.readers import (
-    faults_of,
-    old_servers,
     probe_routes,
     readable_condition,
+    route_faults_to_report,
+    servers_before_1_38,
 )
 from etcdmaint.rollout.servers.routes import RouteChecker
 from etcdmaint.storage.frames.count import FrameCount
@@ -221,7 +221,7 @@ class FrameController(Controller[FrameState]):
         """Return whether all API servers need no gateway, and one has loaded a policy file of its own."""
         if not await self._api_servers_read_frames():
             return False
-        return bool((await read_fleet(self._deps.api)).files)
+        return bool((await read_api_servers(self._deps.api)).loaded_policy_hashes)
 
     async def _object_is_gone(self) -> bool:
         """Return whether it is certain that no configuration asks for a gateway policy.
@@ -287,7 +287,7 @@ class FrameController(Controller[FrameState]):
         """Return whether all API servers run Kubernetes 1.38 or later, and so need no gateway."""
         if not _reads_frames(await self._deps.api.server_version()):
             return False
-        fleet = await read_fleet(self._deps.api)
+        fleet = await read_api_servers(self._deps.api)
         return not fleet.fault and all(_reads_frames(each.version) for each in fleet.servers)
 
     async def _readable(
@@ -311,7 +311,7 @@ class FrameController(Controller[FrameState]):
             )
         routes = await probe_routes(state.checker, cluster, sorted(names))
         direct = {address for each in routes.values() for address in each.bypassing_addresses}
-        old = await old_servers(self._deps.api, direct) if direct else ()
+        old = await servers_before_1_38(self._deps.api, direct) if direct else ()
         # `reads_now`: each API server was seen to use a gateway, or is not `old` (before 1.38) and needs none.
         # `stays_readable`: no served resource has a `unverified_reason` either.
         reads_now = readable_condition(routes, old) is None
@@ -323,7 +323,7 @@ class FrameController(Controller[FrameState]):
             # A `unverified_reason` can advise giving kubeadm the flags of the API servers' manifests. Unless `reads_now`,
             # those flags may be wrong, so show the faults instead.
             doubts = (each.unverified_reason for each in routes.values() if each.unverified_reason)
-            faults = dict.fromkeys(doubts if reads_now else faults_of(routes.values()))
+            faults = dict.fromkeys(doubts if reads_now else route_faults_to_report(routes.values()))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"
             return {"Readable": Condition(False, "NotThroughGateways", message)}
         return {"Readable": Condition(True, "Readable", "every API server can read them")}
@@ -364,4 +364,4 @@ async def _reversible(cluster: ClusterClient, target: Target, growth: int) -> Co
         usage = await quota_usage(cluster, target.quota_bytes)
     except ClusterNotHealthy as error:
         return Condition(None, error.reason, str(error))
-    return reversible(AuditStatus(reversible=keeps_headroom(usage, growth)))
+    return reversible_condition(AuditStatus(reversible=keeps_headroom(usage, growth)))

@@ -19,10 +19,13 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.quantities import format_list
-from etcdmaint.rollout.reconcile.advice import WATCH_ALL
-from etcdmaint.rollout.reconcile.frames_left import given_to_api_servers, has_old_server
-from etcdmaint.rollout.reconcile.observation import Observation
-from etcdmaint.rollout.servers.readers import old_servers, probe_routes, readable_condition
+from etcdmaint.rollout.reconcile.advice import WATCH_ALL_NAMESPACES_ADVICE
+from etcdmaint.rollout.reconcile.frames_left import (
+    has_server_before_1_38,
+    maybe_compressed_by_api_servers,
+)
+from etcdmaint.rollout.reconcile.observation import RolloutState
+from etcdmaint.rollout.servers.readers import probe_routes, readable_condition, servers_before_1_38
 from etcdmaint.rollout.servers.routes import RouteChecker
 from etcdmaint.storage.frames.gateway_keys import stored_name, stored_resource
 from etcdmaint.storage.frames.value_search import ValueSearch, is_encrypted, is_frame
@@ -50,8 +53,8 @@ class ReadableCheck:
         self._evidence: object = None
 
     async def observe(
-        self, seen: Observation, cluster: ClusterClient, checked: Mapping[str, GatewayRoutes]
-    ) -> Observation:
+        self, seen: RolloutState, cluster: ClusterClient, checked: Mapping[str, GatewayRoutes]
+    ) -> RolloutState:
         """Return the observation `seen` with the resources that have frames, and with the condition Readable.
 
         `checked` has the routes that the gateways' condition Converged already reports on. Those resources are
@@ -63,14 +66,19 @@ class ReadableCheck:
             self._evidence = evidence
             self._next_search_at = {}
         routes = {stored_name(name): each for name, each in checked.items()}
-        names = [n for n in seen.may_have_frames if n not in routes or routes[n].is_bypassed]
+        names = [
+            n for n in seen.resources_maybe_compressed if n not in routes or routes[n].is_bypassed
+        ]
         try:
             with_frames = [name for name in names if await self._finds(cluster, name, is_frame)]
             seen = replace(
-                seen, with_frames=tuple(name for name in with_frames if name not in routes)
+                seen,
+                resources_found_compressed=tuple(
+                    name for name in with_frames if name not in routes
+                ),
             )
             # From Kubernetes 1.38 on, an API server reads frames itself.
-            if not has_old_server(seen):
+            if not has_server_before_1_38(seen):
                 return seen
             bypassed = {name: routes[name] for name in with_frames if name in routes}
             condition = await self._judge(seen, cluster, bypassed) if with_frames else None
@@ -82,23 +90,25 @@ class ReadableCheck:
             return replace(seen, readable=Condition(None, error.reason, message))
 
     async def _judge(
-        self, facts: Observation, cluster: ClusterClient, bypassed: dict[str, GatewayRoutes]
+        self, facts: RolloutState, cluster: ClusterClient, bypassed: dict[str, GatewayRoutes]
     ) -> Condition | None:
         """Check the routes of the resources with frames, and return a condition if there is a problem."""
         # An operator that watches single namespaces may not check the API servers.
-        if facts.namespaced:
+        if facts.watches_single_namespaces:
             return Condition(
-                None, "ApiServerUnknown", f"etcd holds compressed values, and {WATCH_ALL}"
+                None,
+                "ApiServerUnknown",
+                f"etcd holds compressed values, and {WATCH_ALL_NAMESPACES_ADVICE}",
             )
-        others = await probe_routes(self._checker, cluster, facts.with_frames or ())
-        return readable_condition(bypassed | others, await old_servers(self._deps.api))
+        others = await probe_routes(self._checker, cluster, facts.resources_found_compressed or ())
+        return readable_condition(bypassed | others, await servers_before_1_38(self._deps.api))
 
-    async def _find_hidden(self, facts: Observation, cluster: ClusterClient) -> Condition | None:
+    async def _find_hidden(self, facts: RolloutState, cluster: ClusterClient) -> Condition | None:
         """Return a condition if encrypted values may contain frames that API servers have written.
 
         The operator cannot see such a frame, and no gateway can decompress it.
         """
-        names = sorted(given_to_api_servers(facts))
+        names = sorted(maybe_compressed_by_api_servers(facts))
         if not (hidden := [n for n in names if await self._finds(cluster, n, is_encrypted)]):
             return None
         message = (

@@ -24,7 +24,7 @@ from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult
 from etcdmaint.errors import ClusterCorrupt, InvalidInput, NamespaceNotAllowed, PermissionDenied
 from etcdmaint.kube.client import Json
 from etcdmaint.protection.reasons import NotProtected
-from etcdmaint.rollout.reconcile.report import NEEDS_A_PERSON
+from etcdmaint.rollout.reconcile.report import REASONS_NEEDING_A_PERSON
 
 RECONCILING: Final = "Reconciling"
 STALLED: Final = "Stalled"
@@ -35,7 +35,12 @@ _REFUSED: Final = (InvalidInput.reason, NamespaceNotAllowed.reason)
 _STALLING: Final = {
     ETCD_CONNECTIONS.kind: {*_REFUSED, "IntervalTooShort", ClusterCorrupt.reason},
     DEFRAG_POLICIES.kind: {*_REFUSED, "InvalidSchedule", "OlderCRD"},
-    COMPRESSIONS.kind: {*_REFUSED, "FieldTooNew", "MinCompatibilityTooLow", *NEEDS_A_PERSON},
+    COMPRESSIONS.kind: {
+        *_REFUSED,
+        "FieldTooNew",
+        "MinCompatibilityTooLow",
+        *REASONS_NEEDING_A_PERSON,
+    },
 }
 """For each kind, the reasons of Ready for which a person must act. They make the object Stalled."""
 _STARTING: Final = {

@@ -45,7 +45,7 @@ _WEBHOOK: Final = re.compile(r'(failed calling|admission) webhook "|conversion w
 _T = TypeVar("_T")
 
 
-def migration(name: str, group: str, plural: str) -> Json:
+def migration_manifest(name: str, group: str, plural: str) -> Json:
     """Build the StorageVersionMigration of one resource."""
     return {
         "apiVersion": MIGRATIONS.api_version,
@@ -55,7 +55,7 @@ def migration(name: str, group: str, plural: str) -> Json:
     }
 
 
-def defragmentation(metadata: Json, cluster_ref: Json) -> Json:
+def defrag_manifest(metadata: Json, cluster_ref: Json) -> Json:
     """Build the EtcdDefrag that gives back the space of the old revisions, on every member.
 
     No person chooses its moment, and a member that is blocked in a burst of writes can arm NOSPACE.
@@ -69,7 +69,7 @@ def defragmentation(metadata: Json, cluster_ref: Json) -> Json:
     }
 
 
-def succeeded(obj: Json) -> bool | None:
+def migration_succeeded(obj: Json) -> bool | None:
     """Return whether a StorageVersionMigration has succeeded; None until it has ended."""
     conditions = (obj.get("status") or {}).get("conditions") or ()
     for kind, result in (("Succeeded", True), ("Failed", False)):
@@ -84,13 +84,13 @@ def waits_for_webhook(obj: Json) -> bool:
     return bool(_WEBHOOK.search((find_condition(conditions, "Running") or {}).get("message", "")))
 
 
-async def unfinished(api: KubeApi, *, ours: bool = False) -> list[str]:
+async def unfinished_migrations(api: KubeApi, *, ours: bool = False) -> list[str]:
     """Name the StorageVersionMigrations that have not ended: all, or those that the operator created."""
     try:
         migrations = await api.list(MIGRATIONS, labels=f"{_LABEL}={FIELD_MANAGER}" if ours else "")
     except NotFound:
         return []
-    return [obj["metadata"]["name"] for obj in migrations if succeeded(obj) is None]
+    return [obj["metadata"]["name"] for obj in migrations if migration_succeeded(obj) is None]
 
 
 async def delete_migration(api: KubeApi, name: str) -> None:
@@ -99,7 +99,7 @@ async def delete_migration(api: KubeApi, name: str) -> None:
         await api.delete(ObjectRef(MIGRATIONS, "", name))
 
 
-async def read_definition(api: KubeApi, resource: Resource) -> CrdVersions | None:
+async def read_crd(api: KubeApi, resource: Resource) -> CrdVersions | None:
     """Read the CRD of a resource; None if it has none. Raises KubeError."""
     if "." not in resource.group:
         return None

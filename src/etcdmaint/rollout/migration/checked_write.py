@@ -36,16 +36,16 @@ class ChangedByWrite(EtcdmaintError):
 class CheckedWrite:
     """The write of one object at one revision.
 
-    `resource` is in a served version. `definition` is None for a built-in resource. `stored` is the custom
+    `resource` is in a served version. `definition` is None for a built-in resource. `stored_document` is the custom
     object as etcd holds it, or None if that cannot be read.
     """
 
     api: KubeApi
     resource: Resource
     definition: CrdVersions | None
-    at: Location
+    location: Location
     revision: int
-    stored: Document | None = None
+    stored_document: Document | None = None
 
     async def run(self, *, accept_changes: bool = False) -> bool:
         """Check and write. Return whether etcd has a new revision.
@@ -73,7 +73,7 @@ class CheckedWrite:
             if definition.has_all_fields(version, definition.storage_version):
                 return version
         for version in definition.served_versions:
-            if self.stored and not definition.pruned_fields(self.stored, version):
+            if self.stored_document and not definition.pruned_fields(self.stored_document, version):
                 return version
         return self.resource.version
 
@@ -82,7 +82,7 @@ class CheckedWrite:
         definition = self.definition
         if definition and version != definition.storage_version:
             # The write goes through another version. Its effect can only be checked if no webhook converts it.
-            is_comparable = self.stored or definition.has_all_fields(
+            is_comparable = self.stored_document or definition.has_all_fields(
                 version, definition.storage_version
             )
             if definition.converts_by_webhook or not is_comparable:
@@ -104,8 +104,8 @@ class CheckedWrite:
 
         It compares with the stored value, or else with each version in which the object may be stored.
         """
-        if self.stored:
-            origins = [version_of(self.stored)]
+        if self.stored_document:
+            origins = [version_of(self.stored_document)]
         else:
             origins = [
                 old for old in definition.stored_versions if old in definition.served_versions
@@ -118,19 +118,21 @@ class CheckedWrite:
                 if origin not in definition.served_versions:
                     raise _unchecked(origin)
                 after = await self._patch(origin, dry_run=True)
-            if lost := lost_fields(self.stored or await self._get(origin), after):
+            if lost := lost_fields(self.stored_document or await self._get(origin), after):
                 raise WouldChange(f"the write would lose {format_field_paths(lost)}")
 
     async def _get(self, version: str) -> Document:
         resource = replace(self.resource, version=version)
-        obj = await self.api.get(resource, self.at.namespace, self.at.name)
+        obj = await self.api.get(resource, self.location.namespace, self.location.name)
         if obj["metadata"].get("resourceVersion") != str(self.revision):
             raise Conflict("the API server has another revision of the object")
         return obj
 
     async def _patch(self, version: str, *, dry_run: bool = False) -> Document:
         """Send an empty patch, which fails unless the object still has our revision."""
-        ref = ObjectRef(replace(self.resource, version=version), self.at.namespace, self.at.name)
+        ref = ObjectRef(
+            replace(self.resource, version=version), self.location.namespace, self.location.name
+        )
         nothing = {"metadata": {"resourceVersion": str(self.revision)}}
         return await self.api.merge(ref, nothing, dry_run=dry_run)
 

@@ -18,14 +18,14 @@ from etcdmaint.api.compression import (
     MigrationStatus,
 )
 from etcdmaint.rollout.reconcile.observation import (
-    Observation,
+    RolloutState,
 )
 
 # How far a time in the status may lie ahead of our clock. Another process may have written it.
 CLOCK_SKEW_SECONDS: Final = 300.0
 
 
-class Action(StrEnum):
+class RolloutAction(StrEnum):
     """What the operator does next. A costly read is an action too, so that it is made only when needed."""
 
     PUBLISH_FILE = auto()  # Create or update the ConfigMap.
@@ -52,7 +52,7 @@ class Action(StrEnum):
     START_AUDIT = auto()  # Count what is stored, in the background. It only informs the status.
 
 
-class Turn(Enum):
+class Actor(Enum):
     """The actor that has to take a migration's next step."""
 
     WAIT = auto()  # Nothing may be written: API servers differ, etcd is away, or it is paused.
@@ -63,35 +63,37 @@ class Turn(Enum):
     ENDED = auto()
 
 
-Step = tuple[MigrationStatus, Action | None]
+MigrationStep = tuple[MigrationStatus, RolloutAction | None]
 """The status of a migration as it is now, and what to do for it."""
 
 
-def whose_turn(status: MigrationStatus, receipt: str | None) -> Turn:
+def next_actor(status: MigrationStatus, receipt: str | None) -> Actor:
     """Return who acts next. `receipt` is the annotation by which the command reports its work."""
     if status.has_ended:
         # The command can ask for another attempt at the objects that were left.
         asked_again = status.reason == OBJECTS_LEFT and receipt == status.retry_annotation_value
-        return Turn.OPERATOR if asked_again else Turn.ENDED
+        return Actor.OPERATOR if asked_again else Actor.ENDED
     match status.phase:
         case MigrationPhase.MIGRATING | MigrationPhase.DEFRAGMENTING:
-            return Turn.OPERATOR
+            return Actor.OPERATOR
         case MigrationPhase.COMPACTING:
-            return Turn.COMPACTOR
+            return Actor.COMPACTOR
         # The operator cannot rewrite the next resource, so the command has to.
         case MigrationPhase.BLOCKED | MigrationPhase.FAILED if status.pending:
-            return Turn.OPERATOR if is_handed_back(status, receipt) else Turn.COMMAND
+            return (
+                Actor.OPERATOR if has_command_finished_resource(status, receipt) else Actor.COMMAND
+            )
         case MigrationPhase.BLOCKED | MigrationPhase.FAILED:
-            return Turn.ADMINISTRATOR
-    return Turn.WAIT
+            return Actor.ADMINISTRATOR
+    return Actor.WAIT
 
 
-def is_handed_back(status: MigrationStatus, receipt: str | None) -> bool:
+def has_command_finished_resource(status: MigrationStatus, receipt: str | None) -> bool:
     """Return whether the command has finished the next resource, wholly or in part."""
     return receipt in (status.done_annotation_value, status.incomplete_annotation_value)
 
 
-def changed(
+def status_with_phase(
     status: MigrationStatus, phase: MigrationPhase, reason: str, message: str, **fields: Any
 ) -> MigrationStatus:
     """Return the status with this phase, reason, message and `fields`, and its progress counted again."""
@@ -102,15 +104,18 @@ def changed(
 
 def enter_phase(
     status: MigrationStatus, phase: MigrationPhase, reason: str, message: str, **fields: Any
-) -> Step:
+) -> MigrationStep:
     """Return the status in a phase, with no action. That ends this reconcile's work on the migration."""
-    return changed(status, phase, reason, message, **fields), None
+    return status_with_phase(status, phase, reason, message, **fields), None
 
 
-def confirm(seen: Observation, status: MigrationStatus) -> Step:
+def request_confirmation(state: RolloutState, status: MigrationStatus) -> MigrationStep:
     """Ask for the action CONFIRM, because the observation may be minutes old.
 
-    Call it while `seen.confirmed` is False. If the action was done and has not confirmed, it returns no action,
+    Call it while `state.confirmed` is False. If the action was done and has not confirmed, it returns no action,
     and the next reconcile reports what has changed.
     """
-    return status, None if Action.CONFIRM in seen.done else Action.CONFIRM
+    return (
+        status,
+        None if RolloutAction.CONFIRM in state.completed_actions else RolloutAction.CONFIRM,
+    )

@@ -1,6 +1,6 @@
 """Adds to the conditions Ready and Migrated the one next step that a person can take on this cluster. Pure.
 
-Each function gets `seen`, the observation of one reconcile of a StorageCompressionConfiguration.
+Each function gets `state`, the observation of one reconcile of a StorageCompressionConfiguration.
 
 Before Kubernetes 1.38, the `compression` commands refuse, and only *gateways* compress: proxies between the API
 servers and etcd. An API server sees no stale value through a gateway, so a StorageVersionMigration writes
@@ -8,16 +8,16 @@ nothing. The operator does not rewrite etcd unattended. It names the `gateway` c
 result in its next *audit*, a count of the stored values by their form.
 
 A *frame* is a compressed value. A gateway's *marker* is a key in etcd that names a resource which may have
-frames. The fields of `seen` that decide most branches here:
+frames. The fields of `state` that decide most branches here:
 
-- `file`: the parsed spec and its policy. `stored`: the status that the reconcile began with.
-- `fleet`: all API servers, with the policy `files` that they have loaded, and the resources of which they have
-  seen frames (`framed`).
+- `policy_file`: the parsed spec and its policy. `status_at_start`: the status that the reconcile began with.
+- `api_servers`: all API servers, with the policy `loaded_policy_hashes` that they have loaded, and the resources of which they have
+  seen frames (`resources_seen_compressed`).
 - `gateways`: the resources that the gateways' policy selects (`verified`), and those that are `compressed`.
 - `gateway_keys`: the resources with markers (`marked_resources`), and a record of each running gateway.
 - `converged`, `survives_upgrade`, `fits`: conditions, or None. They say whether all API servers have loaded the
   file, keep their flags at `kubeadm upgrade`, and whether etcd has room for what is stored uncompressed.
-- `namespaced`: the operator watches single namespaces, and so may not check the API servers.
+- `watches_single_namespaces`: the operator watches single namespaces, and so may not check the API servers.
 """
 
 from __future__ import annotations
@@ -34,19 +34,19 @@ from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.targets.namespace_hint import CONTROL_PLANE_NAMESPACE_HINT
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.published_policy import can_compress, read_version
-from etcdmaint.rollout.reconcile.frames_left import audited_frames, is_left_to_rewrite
-from etcdmaint.rollout.reconcile.observation import Observation
-from etcdmaint.rollout.servers.readers import UNREADABLE
+from etcdmaint.rollout.reconcile.frames_left import compressed_in_last_audit, should_be_uncompressed
+from etcdmaint.rollout.reconcile.observation import RolloutState
+from etcdmaint.rollout.servers.readers import FRAMES_UNREADABLE
 from etcdmaint.storage.frames.gateway_keys import stored_name, stored_resource
 
 REWRITE_NEEDED: Final = "RewriteNeeded"
 
 _DEFAULT_CONNECTION: Final = "kube-system/kube-etcd"
-GRANT_RIGHTS: Final = (
+GRANT_RIGHTS_ADVICE: Final = (
     "the operator lacks the rights for compression: upgrade its Helm release with "
     "`--reuse-values --set features.storageCompression=true`"
 )
-WATCH_ALL: Final = (
+WATCH_ALL_NAMESPACES_ADVICE: Final = (
     "the operator may not check the API servers while it watches single namespaces: leave the chart's "
     "watchNamespaces empty"
 )
@@ -63,96 +63,104 @@ _MIGRATE: Final = (
 )
 
 
-def with_next_step(seen: Observation, ready: Condition) -> Condition:
+def with_next_step(state: RolloutState, ready: Condition) -> Condition:
     """Return Ready with advice: how to make it True, or how to make the stored values follow the policy."""
-    if seen.file.spec is None or not seen.file.valid.status:
+    if state.policy_file.spec is None or not state.policy_file.valid.status:
         return ready
     if not ready.status:
-        return _with_remedy(seen, ready)
-    step = _remaining_step(seen)
+        return _with_remedy(state, ready)
+    step = _remaining_step(state)
     return replace(ready, message=f"{ready.message} {step}.") if step else ready
 
 
-def is_for_gateways(seen: Observation) -> bool:
+def needs_gateway_commands(state: RolloutState) -> bool:
     """Whether only the `gateway` commands can bring the stored values into the form of this policy."""
-    if seen.file.spec is None:
+    if state.policy_file.spec is None:
         return False
     # A rollback is a policy that compresses nothing any more.
-    is_rollback = bool(seen.spec.gateway and not seen.file.policy.compresses)
-    return _is_before_1_38(seen) or (is_rollback and not _have_api_servers_begun(seen))
+    is_rollback = bool(state.spec.gateway and not state.policy_file.policy.compresses)
+    return _is_before_1_38(state) or (is_rollback and not _have_api_servers_begun(state))
 
 
-def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condition:
-    """Return the condition Migrated where `is_for_gateways`. `gateways` is their condition Converged."""
-    if gateways is None and seen.file.policy.compresses:
-        return Condition(False, "NotLoaded", _begin_with_gateways(seen))
+def gateway_migrated_condition(state: RolloutState, gateways: Condition | None) -> Condition:
+    """Return the condition Migrated where `needs_gateway_commands`. `gateways` is their condition Converged."""
+    if gateways is None and state.policy_file.policy.compresses:
+        return Condition(False, "NotLoaded", _begin_with_gateways(state))
     if gateways and not gateways.status:
         return gateways
-    if seen.gateway_keys is None:
+    if state.gateway_keys is None:
         return Condition(None, "GatewaysUnknown", "the keys of the gateways in etcd cannot be read")
-    if step := _write_back_advice(seen):
+    if step := _write_back_advice(state):
         return Condition(False, REWRITE_NEEDED, step)
     # This condition exists only if an API server cannot read the frames, or that is not known.
-    if seen.readable:
-        return seen.readable
-    uncompressed = _uncompressed(seen)
-    if seen.audit is None and not seen.file.policy.compresses:
+    if state.readable:
+        return state.readable
+    uncompressed = _uncompressed(state)
+    if state.audit is None and not state.policy_file.policy.compresses:
         uncompressed = None  # The gateways' markers show only what gateways have compressed.
-    if uncompressed is None and not seen.spec.audit.interval:
+    if uncompressed is None and not state.spec.audit.interval:
         message = (
             "only an audit shows whether stored values are compressed: set spec.audit.interval"
         )
         return Condition(None, "AuditOff", message)
     if uncompressed is None:
-        why = f": {seen.audit_failure}" if seen.audit_failure else ""
+        why = f": {state.audit_failure}" if state.audit_failure else ""
         return Condition(None, "AuditPending", f"waiting for an audit of the stored values{why}")
     if uncompressed:
         message = (
             f"some stored {format_list(uncompressed)} are not compressed, and Kubernetes cannot migrate them "
-            f"through a gateway: {_run(seen, f'enable {uncompressed[0]}')}"
+            f"through a gateway: {_run(state, f'enable {uncompressed[0]}')}"
         )
         return Condition(False, REWRITE_NEEDED, message)
     return Condition(True, "Complete", "no stored value is left to rewrite")
 
 
-def _with_remedy(seen: Observation, ready: Condition) -> Condition:
+def _with_remedy(state: RolloutState, ready: Condition) -> Condition:
     """Return a Ready that is not True, with the remedy for its reason where one is known."""
-    gateways = seen.gateways
-    if seen.lacks_rights:
-        return Condition(False, Forbidden.reason, GRANT_RIGHTS)
-    if seen.spec.cluster_ref is None or isinstance(seen.etcd.fault, ClusterNotFound):
+    gateways = state.gateways
+    if state.lacks_rights:
+        return Condition(False, Forbidden.reason, GRANT_RIGHTS_ADVICE)
+    if state.spec.cluster_ref is None or isinstance(state.etcd.fault, ClusterNotFound):
         is_the_reason = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
-        why = str(seen.etcd.fault or seen.etcd.unproven).removesuffix(CONTROL_PLANE_NAMESPACE_HINT)
+        why = str(state.etcd.fault or state.etcd.why_not_proven_own).removesuffix(
+            CONTROL_PLANE_NAMESPACE_HINT
+        )
         return replace(ready, message=f"{why}. {_REFER}") if is_the_reason else ready
     # The policy compresses, but selects no resource by its name.
-    only_wildcards = gateways and not gateways.verified and seen.file.policy.compresses
-    if ready.reason == UNREADABLE:
-        return replace(ready, message=f"{ready.message}. {_readability_advice(seen)}")
+    only_wildcards = gateways and not gateways.verified and state.policy_file.policy.compresses
+    if ready.reason == FRAMES_UNREADABLE:
+        return replace(ready, message=f"{ready.message}. {_readability_advice(state)}")
     match ready.reason:
-        case "ApiServerUnknown" if seen.namespaced and seen.fleet and not seen.fleet.servers:
-            message = WATCH_ALL
+        case "ApiServerUnknown" if (
+            state.watches_single_namespaces and state.api_servers and not state.api_servers.servers
+        ):
+            message = WATCH_ALL_NAMESPACES_ADVICE
         case "NoGateway" | "NotThroughGateways" if only_wildcards:
-            message = f"gateways ignore wildcards: {_enable_advice(seen)}"
-        case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
-            message = WATCH_ALL
+            message = f"gateways ignore wildcards: {_enable_advice(state)}"
+        case "NotThroughGateways" if (
+            state.watches_single_namespaces and gateways and not gateways.api_servers
+        ):
+            message = WATCH_ALL_NAMESPACES_ADVICE
         case "NotThroughGateways" if mentions_refused_probe(ready.message):
             message = add_probe_rights_advice(ready.message)
         case "NotThroughGateways" if gateways and gateways.through_gateways != gateways.api_servers:
             message = (
-                f"{ready.message}. For the flags that API servers need, {_run(seen, 'status')}"
+                f"{ready.message}. For the flags that API servers need, {_run(state, 'status')}"
             )
         case "Encrypted":
             message = f"{ready.message}. Take the encrypted resources out of the spec"
             if gateways and gateways.compressed:
-                message += f". To see whether they fit uncompressed, {_run(seen, 'status')}"
-        case "MinCompatibilityTooLow" | "NotLoaded" if _is_before_1_38(seen):
-            message = _begin_with_gateways(seen)
+                message += f". To see whether they fit uncompressed, {_run(state, 'status')}"
+        case "MinCompatibilityTooLow" | "NotLoaded" if _is_before_1_38(state):
+            message = _begin_with_gateways(state)
         # etcd has no room for the values that this policy stores uncompressed.
-        case "NotLoaded" | "FilesDiffer" if seen.fits and seen.fits.status is False:
+        case "NotLoaded" | "FilesDiffer" if state.fits and state.fits.status is False:
             # `compression install` would refuse.
-            message = seen.fits.message
-        case "NotLoaded" | "FilesDiffer" if seen.fleet and not seen.fleet.too_old:
-            flag = connection_flag(seen)
+            message = state.fits.message
+        case "NotLoaded" | "FilesDiffer" if (
+            state.api_servers and not state.api_servers.addresses_before_1_38
+        ):
+            flag = connection_flag(state)
             message = (
                 f"{ready.message}{flag and ', with'}{flag}. Without kubeadm, `etcdmaint compression "
                 f"migrate{flag}` prints what to set, and then rewrites the stored objects"
@@ -162,64 +170,80 @@ def _with_remedy(seen: Observation, ready: Condition) -> Condition:
     return replace(ready, message=message)
 
 
-def _remaining_step(seen: Observation) -> str:
+def _remaining_step(state: RolloutState) -> str:
     """Return what is left to do although Ready is True, or ""."""
     # API servers have taken over from gateways once all have loaded the policy, or any has compressed.
-    taken_over = (seen.converged and seen.converged.status) or _have_api_servers_begun(seen)
-    if is_for_gateways(seen) or (seen.spec.gateway and not taken_over):
-        upgrade = seen.survives_upgrade
+    taken_over = (state.converged and state.converged.status) or _have_api_servers_begun(state)
+    if needs_gateway_commands(state) or (state.spec.gateway and not taken_over):
+        upgrade = state.survives_upgrade
         warning = upgrade.message if upgrade and not upgrade.status else ""
-        return _write_back_advice(seen) or _compress_advice(seen) or warning
-    if seen.fleet is None:
+        return _write_back_advice(state) or _compress_advice(state) or warning
+    if state.api_servers is None:
         return ""
-    if seen.survives_upgrade and not seen.survives_upgrade.status:
-        return seen.survives_upgrade.message
-    had_frames = seen.fleet.framed or (seen.stored.migration and seen.stored.migration.compressed)
-    if not seen.spec.migration.enabled:
-        return _MIGRATE if seen.file.policy.compresses or had_frames or audited_frames(seen) else ""
+    if state.survives_upgrade and not state.survives_upgrade.status:
+        return state.survives_upgrade.message
+    had_frames = state.api_servers.resources_seen_compressed or (
+        state.status_at_start.migration and state.status_at_start.migration.compressed
+    )
+    if not state.spec.migration.enabled:
+        return (
+            _MIGRATE
+            if state.policy_file.policy.compresses or had_frames or compressed_in_last_audit(state)
+            else ""
+        )
     # After a rollback, encrypted values may be compressed by a policy that the status does not know. For
     # those that it knows, Migrated already gives this advice.
-    is_reported = seen.stored.migration and seen.stored.migration.unverified
-    has_encrypted = seen.audit and any("encrypted" in row.forms for row in seen.audit.resources)
-    return _VERIFY if has_encrypted and not (is_reported or seen.file.policy.compresses) else ""
+    is_reported = state.status_at_start.migration and state.status_at_start.migration.unverified
+    has_encrypted = state.audit and any("encrypted" in row.forms for row in state.audit.resources)
+    return (
+        _VERIFY
+        if has_encrypted and not (is_reported or state.policy_file.policy.compresses)
+        else ""
+    )
 
 
-def _have_api_servers_begun(seen: Observation) -> bool:
+def _have_api_servers_begun(state: RolloutState) -> bool:
     """Return whether API servers compress, or have done so. The gateways' markers do not show their work."""
-    fleet = seen.fleet
-    migration = seen.stored.migration
-    if fleet and (fleet.framed or fleet.files):
+    fleet = state.api_servers
+    migration = state.status_at_start.migration
+    if fleet and (fleet.resources_seen_compressed or fleet.loaded_policy_hashes):
         return True
     return bool(migration and (migration.compressed or migration.revision or migration.selected))
 
 
-def _is_before_1_38(seen: Observation) -> bool:
+def _is_before_1_38(state: RolloutState) -> bool:
     """Return whether no API server can compress. During an upgrade it is False, whichever one has answered."""
-    if not isinstance(seen.server, ApiServerStatus) or not seen.server.version:
+    if (
+        not isinstance(state.api_server_release, ApiServerStatus)
+        or not state.api_server_release.version
+    ):
         return False
-    others = (read_version(each.version) for each in (seen.fleet.servers if seen.fleet else ()))
-    return not any(can_compress(each) for each in (seen.server, *others) if each)
+    others = (
+        read_version(each.version)
+        for each in (state.api_servers.servers if state.api_servers else ())
+    )
+    return not any(can_compress(each) for each in (state.api_server_release, *others) if each)
 
 
-def _begin_with_gateways(seen: Observation) -> str:
-    return f"before Kubernetes 1.38, only a gateway compresses: {_enable_advice(seen)}"
+def _begin_with_gateways(state: RolloutState) -> str:
+    return f"before Kubernetes 1.38, only a gateway compresses: {_enable_advice(state)}"
 
 
-def _enable_advice(seen: Observation) -> str:
+def _enable_advice(state: RolloutState) -> str:
     """Return the `gateway enable` command for a resource that the policy selects.
 
     Gateways need a resource by its name, and refuse one that is encrypted. For a wildcard, a usual one is
     suggested.
     """
-    policy = seen.file.policy
-    rows = seen.audit.resources if seen.audit else ()
+    policy = state.policy_file.policy
+    rows = state.audit.resources if state.audit else ()
     selected = [format_selector(each) for each, rule in policy.selected.items() if rule.compresses]
     names = [name for name in selected if "*" not in name]
     has_wildcard = names != selected
     if has_wildcard:
         # ConfigMaps and custom resources, and not the Events or Leases that the audit lists first.
         usual = ("configmaps", *(row.resource for row in rows if "json" in row.forms))
-        suggestions = (*(seen.spec.gateway.compress if seen.spec.gateway else ()), *usual)
+        suggestions = (*(state.spec.gateway.compress if state.spec.gateway else ()), *usual)
         names += [
             name for name in suggestions if policy.rule_for(*stored_resource(name)).compresses
         ]
@@ -229,86 +253,90 @@ def _enable_advice(seen: Observation) -> str:
         return (
             f"it cannot compress {format_list(names)}, which are encrypted, so upgrade Kubernetes"
         )
-    step = f"{_run(seen, f'enable {name}')}. It prints how to set gateways up, and --verify only tries them"
+    step = f"{_run(state, f'enable {name}')}. It prints how to set gateways up, and --verify only tries them"
     others = ". `etcdmaint storage estimate --gateway` shows which resources are worth it"
     return step + others if has_wildcard else step
 
 
-def _write_back_advice(seen: Observation) -> str:
+def _write_back_advice(state: RolloutState) -> str:
     """Return how to decompress the resources that are no longer to be compressed, or "" if none is left.
 
     Resources that still have a gateway's marker come first, and need `gateway disable`. Only then are those
     named that have frames without one, which need `storage rewrite`.
     """
-    wanted = map(stored_name, seen.spec.gateway.compress if seen.spec.gateway else ())
+    wanted = map(stored_name, state.spec.gateway.compress if state.spec.gateway else ())
     unwanted = (
-        sorted(seen.gateway_keys.marked_resources.difference(wanted)) if seen.gateway_keys else ()
+        sorted(state.gateway_keys.marked_resources.difference(wanted)) if state.gateway_keys else ()
     )
     if not unwanted:
-        with_frames = audited_frames(seen) if seen.with_frames is None else seen.with_frames
-        if unmarked := [name for name in with_frames if is_left_to_rewrite(seen, name)]:
-            step = _rewrite_command(seen, unmarked[0])
+        with_frames = (
+            compressed_in_last_audit(state)
+            if state.resources_found_compressed is None
+            else state.resources_found_compressed
+        )
+        if unmarked := [name for name in with_frames if should_be_uncompressed(state, name)]:
+            step = _rewrite_command(state, unmarked[0])
             return f"etcd holds compressed {format_list(unmarked)}. To write them back, {step}"
         return ""
     return (
         f"etcd may still hold compressed {format_list(unwanted)}. To write them back, "
-        f"{_run(seen, f'disable {unwanted[0]}')}"
+        f"{_run(state, f'disable {unwanted[0]}')}"
     )
 
 
-def _readability_advice(seen: Observation) -> str:
+def _readability_advice(state: RolloutState) -> str:
     """Return what to do when an API server cannot read compressed values."""
-    step = f"Start Kubernetes 1.38 there, or {_rewrite_command(seen)}"
-    if seen.gateway_keys and seen.gateway_keys.records:
-        step = f"For the flags that it needs, {_run(seen, 'status')}"
+    step = f"Start Kubernetes 1.38 there, or {_rewrite_command(state)}"
+    if state.gateway_keys and state.gateway_keys.records:
+        step = f"For the flags that it needs, {_run(state, 'status')}"
     return f"The objects are intact: do not delete them. {step}"
 
 
-def _rewrite_command(seen: Observation, name: str = "") -> str:
-    flag = connection_flag(seen) or f" --connection {_DEFAULT_CONNECTION}"
+def _rewrite_command(state: RolloutState, name: str = "") -> str:
+    flag = connection_flag(state) or f" --connection {_DEFAULT_CONNECTION}"
     return f"run `etcdmaint storage rewrite --to bare{name and ' --resource '}{name}{flag}`"
 
 
-def _compress_advice(seen: Observation) -> str:
+def _compress_advice(state: RolloutState) -> str:
     """Return how to compress the stored values that gateways have not compressed yet, or ""."""
-    if seen.gateways is None:
+    if state.gateways is None:
         return ""
-    uncompressed = _uncompressed(seen)
-    compressed = seen.gateways.compressed
+    uncompressed = _uncompressed(state)
+    compressed = state.gateways.compressed
     # Wait for an audit to show what is left. If audits are off, assume that all is.
-    if uncompressed is None and not seen.spec.audit.interval:
+    if uncompressed is None and not state.spec.audit.interval:
         uncompressed = list(compressed)
     names = [
         *(uncompressed or ()),
-        *(name for name in seen.gateways.verified if name not in compressed),
+        *(name for name in state.gateways.verified if name not in compressed),
     ]
     if not names:
         return ""
-    return f"To compress the stored {names[0]}, {_run(seen, f'enable {names[0]}')}"
+    return f"To compress the stored {names[0]}, {_run(state, f'enable {names[0]}')}"
 
 
-def _uncompressed(seen: Observation) -> list[str] | None:
+def _uncompressed(state: RolloutState) -> list[str] | None:
     """Return the resources with values that gateways would compress, or None without a current audit."""
-    compressed = seen.gateways.compressed if seen.gateways else ()
-    audit = seen.audit
+    compressed = state.gateways.compressed if state.gateways else ()
+    audit = state.audit
     if not compressed:
         return []
     if audit is None or audit.uncompressed is None:
         return None
     # The audit began before the last rewrite, or before the gateways got their present policy.
-    if (audit.first_revision or 0) < seen.gateways_changed_at:
+    if (audit.first_revision or 0) < state.gateways_changed_revision:
         return None
     return [name for name in compressed if stored_name(name) in audit.uncompressed]
 
 
-def _run(seen: Observation, words: str) -> str:
+def _run(state: RolloutState, words: str) -> str:
     """Return the advice to run `etcdmaint gateway` with these words."""
-    return f"run `etcdmaint gateway {words}{connection_flag(seen)}` on a control-plane host"
+    return f"run `etcdmaint gateway {words}{connection_flag(state)}` on a control-plane host"
 
 
-def connection_flag(seen: Observation) -> str:
+def connection_flag(state: RolloutState) -> str:
     """Return what a command needs after its name to find this object."""
-    ref = seen.file.spec and seen.file.spec.cluster_ref
-    if ref and (connection := f"{seen.ref.namespace}/{ref.name}") != _DEFAULT_CONNECTION:
+    ref = state.policy_file.spec and state.policy_file.spec.cluster_ref
+    if ref and (connection := f"{state.ref.namespace}/{ref.name}") != _DEFAULT_CONNECTION:
         return f" --connection {connection}"
     return ""

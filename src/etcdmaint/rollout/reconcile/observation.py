@@ -1,6 +1,6 @@
 """Defines what one reconcile knows of a StorageCompressionConfiguration. `decision.decide` reads nothing else.
 
-The controller in handlers/compression builds an `Observation`. Each action that `decide` asks for returns a
+The controller in handlers/compression builds an `RolloutState`. Each action that `decide` asks for returns a
 copy with more fields filled. A *frame* is a compressed value, and a *gateway* is a proxy that writes frames for
 API servers before Kubernetes 1.38.
 
@@ -35,7 +35,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.rollout.plan import ResourcePlan
 from etcdmaint.rollout.published_policy import PolicyFile
-from etcdmaint.rollout.servers.fleet import Fleet
+from etcdmaint.rollout.servers.fleet import ApiServerSet
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 
 NOT_ASKED = Condition(None, "Pending", "nothing has been checked yet")
@@ -46,45 +46,45 @@ NOT_READ = PolicyFile(NOT_ASKED)
 class EtcdIdentity:
     """The etcd that spec.clusterRef leads to.
 
-    `unproven` says why it may not be this API server's own etcd, or is "". While a `fault` keeps it from being
-    asked, `cluster_id`, `unproven` and `by_fallback` keep their last values.
+    `why_not_proven_own` says why it may not be this API server's own etcd, or is "". While a `fault` keeps it from being
+    asked, `cluster_id`, `why_not_proven_own` and `resolved_by_kind_fallback` keep their last values.
     """
 
     target: Target | None = None
     cluster_id: int | None = None
-    unproven: str = ""
+    why_not_proven_own: str = ""
     fault: EtcdmaintError | None = None
-    by_fallback: bool = False
+    resolved_by_kind_fallback: bool = False
     """Whether clusterRef has the kind EtcdCluster, and led to the EtcdConnection of that name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Observation:
+class RolloutState:
     """The object, its etcd and its API servers. An action returns a copy with what it has found out."""
 
     ref: ObjectRef
     obj: Json
     generation: int = 0
-    file: PolicyFile
+    policy_file: PolicyFile
     """The parsed spec, whether it is valid, and the policy file that it renders to."""
     now: datetime
-    stored: StorageCompressionStatus = field(default_factory=StorageCompressionStatus)
+    status_at_start: StorageCompressionStatus = field(default_factory=StorageCompressionStatus)
     """The status that the reconcile began with."""
     etcd: EtcdIdentity = field(default_factory=EtcdIdentity)
-    preceding: Mapping[ObjectRef, EtcdIdentity] = field(default_factory=dict)
+    higher_priority_objects: Mapping[ObjectRef, EtcdIdentity] = field(default_factory=dict)
     """The objects that would win a conflict with this one, the strongest first."""
-    server: ApiServerStatus | Condition = NOT_ASKED
+    api_server_release: ApiServerStatus | Condition = NOT_ASKED
     """The release of the API server in front of that etcd, or why it is not known."""
-    done: frozenset[str] = frozenset()
+    completed_actions: frozenset[str] = frozenset()
     """The actions that this reconcile has carried out."""
 
-    namespaced: bool = False
+    watches_single_namespaces: bool = False
     """Whether the operator watches single namespaces."""
     lacks_rights: bool = False
     """Whether it may not even read the ConfigMap. A write can also be denied by a quota or by admission."""
     config_map: Json | None = None
     config_map_error: EtcdmaintError | None = None
-    correction: PolicyFile | None = None
+    corrected_file: PolicyFile | None = None
     """What has replaced a published file with which no API server starts."""
 
     wrote_gateway_policy: bool = False
@@ -96,14 +96,14 @@ class Observation:
     gateway_keys: GatewayKeys | None = None
     """The gateways' keys in etcd, from before this reconcile's actions. None if they could not be read."""
 
-    may_have_frames: tuple[str, ...] = ()
+    resources_maybe_compressed: tuple[str, ...] = ()
     """The resources to look into, if an API server may be unable to read frames."""
-    with_frames: tuple[str, ...] | None = None
+    resources_found_compressed: tuple[str, ...] | None = None
     """Those of them that hold frames now, and are not in the gateways' policy. None until that is checked."""
     readable: Condition | None = None
     """Set only if an API server cannot read the stored frames, or if that is not known."""
 
-    fleet: Fleet | None = None
+    api_servers: ApiServerSet | None = None
     """All API servers, with their files. None unless they can compress, or a migration is asked for."""
     converged: Condition | None = None
     """Whether every API server has loaded this policy's file."""
@@ -120,27 +120,27 @@ class Observation:
     """After how long without a write a StorageVersionMigration counts as stuck."""
     migration_error: EtcdmaintError | None = None
     """Why an action on the API servers or the migration has failed in this reconcile."""
-    confirmed: bool = False
+    is_reconfirmed: bool = False
     """Whether the spec was still current, and loaded by all API servers, when they were asked again."""
     revision: int = 0
     """etcd's revision: before the scan for `plan`, and otherwise after all that was read."""
     plan: tuple[ResourcePlan, ...] = ()
-    served: frozenset[str] = frozenset()
+    served_resources: frozenset[str] = frozenset()
     """The resources that the API server serves, among those of the plan or the next pending one."""
     migrations: Mapping[str, Json] | None = None
     """All StorageVersionMigrations by name. None where the kind is not served."""
-    size: ResourcePlan | None = None
+    next_resource_plan: ResourcePlan | None = None
     """The next resource's size, perhaps from an earlier reconcile. None after a scan: it needs no rewrite."""
-    candidates: tuple[ResourcePlan, ...] = ()
+    companion_candidates: tuple[ResourcePlan, ...] = ()
     """The small resources that follow the next one, and that a StorageVersionMigration would not change."""
     usage: QuotaUsage | None = None
-    risk: Condition | None = None
+    migration_risk: Condition | None = None
     """Why a StorageVersionMigration could change objects of the next resource."""
     written: tuple[int, int] = (0, 0)
     """How many objects of the next resource are written again, and how many there are."""
-    skipped: bool = False
+    migration_skipped_objects: bool = False
     """Whether its StorageVersionMigration has skipped objects of the next resource, so that frames are left."""
-    compacted: bool = False
+    is_compacted: bool = False
     """Whether etcd is compacted up to the end of the migration's writes."""
     defrag: RunState | None = None
     """The state of the EtcdDefrag that ends the migration, once that exists."""
@@ -151,15 +151,15 @@ class Observation:
     may_audit: bool = False
     """False while an audit runs, and for a while after one has failed."""
 
-    def after(self, action: str) -> Observation:
+    def with_action_done(self, action: str) -> RolloutState:
         """Return a copy in which this action is done."""
-        return replace(self, done=self.done | {action})
+        return replace(self, completed_actions=self.completed_actions | {action})
 
     @property
     def spec(self) -> StorageCompressionSpec:
         """The spec. Only for actions that are chosen for a spec that could be read."""
-        assert self.file.spec is not None
-        return self.file.spec
+        assert self.policy_file.spec is not None
+        return self.policy_file.spec
 
     @property
     def target(self) -> Target:
@@ -168,7 +168,7 @@ class Observation:
         return self.etcd.target
 
     @property
-    def gateways_changed_at(self) -> int:
+    def gateways_changed_revision(self) -> int:
         """The revision before which an audit is outdated for gateways.
 
         That is when a command last rewrote values in etcd, or when gateways got the policy by which they
@@ -183,19 +183,19 @@ class Observation:
         return f"{self.ref.name}-storage-compression"
 
 
-def receipt_of(obj: Mapping[str, Any]) -> str | None:
+def migrate_command_receipt(obj: Mapping[str, Any]) -> str | None:
     """Return the annotation by which `etcdmaint compression migrate` has last reported its work, or None."""
     return (obj["metadata"].get("annotations") or {}).get(MIGRATED_ANNOTATION)
 
 
-def pause_of(obj: Json, target: Target | None) -> str | None:
+def pause_reason(obj: Json, target: Target | None) -> str | None:
     """Return why the migration is paused, by the object or by its cluster, or None."""
     if is_paused(obj["metadata"].get("annotations")):
         return "the object has the annotation etcdmaint.io/paused"
     return target.pause_message if target else None
 
 
-def child_name(obj: Json, status: MigrationStatus, resource: str = "") -> str:
+def migration_child_name(obj: Json, status: MigrationStatus, resource: str = "") -> str:
     """Name the StorageVersionMigration of a resource, or without one the EtcdDefrag.
 
     The name follows from the status, so a process that was killed finds the object again.

@@ -14,7 +14,7 @@ from typing import Final
 from etcdmaint.health.room.fit import QuotaUsage, has_room
 from etcdmaint.rollout.plan import ResourcePlan
 
-MANY_OBJECTS: Final = 1000
+LARGE_RESOURCE_OBJECTS: Final = 1000
 """From so many objects on, a resource is large."""
 MAX_COMPANION_BYTES: Final = 64 << 20
 """The most bytes of all companions. Reading them must not outdate what was checked for the first resource."""
@@ -28,14 +28,17 @@ def in_migration_order(
     The others keep their order. The saving of encrypted values is not known, so their size decides.
     """
     first: list[ResourcePlan] = []
-    for row in sorted(rows, key=lambda r: (min(0, r.then.bytes - r.now.bytes), -r.now.bytes)):
-        if not row.growth and _have_room([*first, row], usage):
+    for row in sorted(
+        rows,
+        key=lambda r: (min(0, r.pages_after.bytes - r.pages_before.bytes), -r.pages_before.bytes),
+    ):
+        if not row.growth_bytes and _have_room([*first, row], usage):
             first.append(row)
     names = {row.name for row in first}
     return first + [row for row in rows if row.name not in names]
 
 
-def companions(
+def companions_that_fit(
     first: ResourcePlan, candidates: Sequence[ResourcePlan], usage: QuotaUsage | None
 ) -> list[str]:
     """Return the names of the leading `candidates` that fit together with `first`, without a compaction."""
@@ -48,6 +51,6 @@ def companions(
 
 
 def _have_room(rows: Sequence[ResourcePlan], usage: QuotaUsage | None) -> bool:
-    size = sum(row.then.bytes for row in rows)
+    size = sum(row.pages_after.bytes for row in rows)
     values = sum(row.values for row in rows)
     return usage is not None and has_room(usage, size, values)

@@ -1,11 +1,11 @@
 """Decides whether the compression policy is given to API servers and gateways, and if they follow it. Pure.
 
 API servers get it as a file in a ConfigMap, and gateways as a key in etcd. They have *converged* when all apply
-it. `decide` calls these functions with `seen`, the observation of one reconcile. Each returns either the action
+it. `decide` calls these functions with `state`, the observation of one reconcile. Each returns either the action
 that the operator has to take first, or the resulting condition.
 
-`seen.done` has the actions that this reconcile has carried out. `seen.stored` is the status that it began with,
-and `seen.fleet` the API servers. `etcd.unproven` says why the object's etcd may not be that of the operator's
+`state.completed_actions` has the actions that this reconcile has carried out. `state.status_at_start` is the status that it began with,
+and `state.api_servers` the API servers. `etcd.why_not_proven_own` says why the object's etcd may not be that of the operator's
 own API server, or is "". A *gateway* is a proxy in front of etcd that compresses values for API servers.
 """
 
@@ -16,100 +16,106 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition
 from etcdmaint.rollout.published_policy import (
-    config_map,
+    config_map_manifest,
     is_owned,
-    load_refusal,
-    published,
+    published_condition,
     read_version,
-    unreleased_field,
+    unreleased_field_condition,
+    why_server_cannot_load,
 )
 from etcdmaint.rollout.reconcile.actions import (
-    Action,
+    RolloutAction,
 )
 from etcdmaint.rollout.reconcile.advice import (
-    GRANT_RIGHTS,
+    GRANT_RIGHTS_ADVICE,
 )
 from etcdmaint.rollout.reconcile.observation import (
     EtcdIdentity,
-    Observation,
+    RolloutState,
 )
-from etcdmaint.rollout.servers.fleet import converged as files_converged
+from etcdmaint.rollout.servers.fleet import converged_condition as files_converged
 
 
-def publish(
-    seen: Observation, server: ApiServerStatus | Condition
-) -> Action | tuple[Condition, str | None]:
+def decide_publication(
+    state: RolloutState, server: ApiServerStatus | Condition
+) -> RolloutAction | tuple[Condition, str | None]:
     """Return the action that the ConfigMap needs, or else the condition Published and the hash of its file."""
-    name = seen.config_map_name
-    existing = seen.config_map
-    if error := seen.config_map_error:
-        message = f"{GRANT_RIGHTS} ({error})" if seen.lacks_rights else str(error)
+    name = state.config_map_name
+    existing = state.config_map
+    if error := state.config_map_error:
+        message = f"{GRANT_RIGHTS_ADVICE} ({error})" if state.lacks_rights else str(error)
         return Condition(
             None if error.retryable else False, error.reason, message
-        ), seen.stored.hash
-    owned = existing is not None and is_owned(existing, seen.ref)
-    if refusal := _refuse_file(seen, server):
+        ), state.status_at_start.hash
+    owned = existing is not None and is_owned(existing, state.ref)
+    if refusal := _refuse_file(state, server):
         if not owned:
             return refusal, None
         # Our earlier file stays. But it may have the format of KEP-6264's draft, which lists the entries in
         # `resources`. Kubernetes 1.38 expects `compressionResources`, and no API server starts with the draft.
-        if Action.CORRECT_FILE not in seen.done:
-            return Action.CORRECT_FILE
+        if RolloutAction.CORRECT_FILE not in state.completed_actions:
+            return RolloutAction.CORRECT_FILE
         message = f"{refusal.message}. ConfigMap {name} keeps the file that it has"
-        file_hash = (seen.correction.hash or None) if seen.correction else seen.stored.hash
+        file_hash = (
+            (state.corrected_file.hash or None)
+            if state.corrected_file
+            else state.status_at_start.hash
+        )
         return Condition(refusal.status, refusal.reason, message), file_hash
     if existing is not None and not owned:
         message = f"another object's ConfigMap {name} exists: it is not changed"
         return Condition(False, "NameTaken", message), None
-    is_current = config_map(name, seen.ref, seen.file, existing) == existing
-    if not is_current and Action.PUBLISH_FILE not in seen.done:
-        return Action.PUBLISH_FILE
-    return published(name, server), seen.file.hash
+    is_current = config_map_manifest(name, state.ref, state.policy_file, existing) == existing
+    if not is_current and RolloutAction.PUBLISH_FILE not in state.completed_actions:
+        return RolloutAction.PUBLISH_FILE
+    return published_condition(name, server), state.policy_file.hash
 
 
-def _refuse_file(seen: Observation, server: ApiServerStatus | Condition) -> Condition | None:
+def _refuse_file(state: RolloutState, server: ApiServerStatus | Condition) -> Condition | None:
     """Return why the file must not be published, or None.
 
     The policy may be invalid, another object may be for the same etcd, or an API server may not start with the
     file.
     """
-    file = seen.file
-    fault = seen.etcd.fault
+    file = state.policy_file
+    fault = state.etcd.fault
     if file.spec is None or not file.data:
         return Condition(False, "InvalidSpec", "the policy is not valid")
-    if conflict := _find_conflict(seen):
+    if conflict := _find_conflict(state):
         return conflict
     if fault is None:
-        return load_refusal(file.spec, server)
-    if seen.etcd.cluster_id is not None and seen.stored.hash == file.hash:
+        return why_server_cannot_load(file.spec, server)
+    if state.etcd.cluster_id is not None and state.status_at_start.hash == file.hash:
         # etcd does not answer now, but this file was published for it before. It stays.
         return None
     message = f"the etcd of spec.clusterRef cannot be identified: {fault}"
     return Condition(None, fault.reason, message)
 
 
-def strictest_server(seen: Observation) -> ApiServerStatus | Condition:
+def strictest_server(state: RolloutState) -> ApiServerStatus | Condition:
     """Return the release of an API server that would refuse the file, or else of the one that has answered.
 
     Behind a load balancer, any of them may have answered.
     """
-    if seen.fleet and seen.file.spec and not hold_reason(seen):
-        for each in reversed(seen.fleet.servers):
-            if (version := read_version(each.version)) and load_refusal(seen.file.spec, version):
+    if state.api_servers and state.policy_file.spec and not why_rollout_is_blocked(state):
+        for each in reversed(state.api_servers.servers):
+            if (version := read_version(each.version)) and why_server_cannot_load(
+                state.policy_file.spec, version
+            ):
                 return version
-    return seen.server
+    return state.api_server_release
 
 
-def _find_conflict(seen: Observation) -> Condition | None:
+def _find_conflict(state: RolloutState) -> Condition | None:
     """Return the condition Conflict if an object that takes precedence is for the same etcd."""
-    for ref, etcd in seen.preceding.items():
-        if _is_same_etcd(seen.etcd, etcd, same_namespace=ref.namespace == seen.ref.namespace):
+    for ref, etcd in state.higher_priority_objects.items():
+        if _is_same_etcd(state.etcd, etcd, same_namespace=ref.namespace == state.ref.namespace):
             message = (
                 f"{ref} is for the same etcd cluster and takes precedence: all API servers in front of "
                 "one etcd need one file"
             )
             # Its clusterRef has the kind EtcdCluster, and has led to the EtcdConnection of that name.
-            if seen.etcd.by_fallback:
+            if state.etcd.resolved_by_kind_fallback:
                 message += ". An object without clusterRef.kind: EtcdConnection comes last"
             return Condition(False, "Conflict", message)
     return None
@@ -123,7 +129,7 @@ def _is_same_etcd(one: EtcdIdentity, other: EtcdIdentity, *, same_namespace: boo
     """
     if one.cluster_id is None or one.cluster_id != other.cluster_id:
         return False
-    if not (one.unproven or other.unproven):
+    if not (one.why_not_proven_own or other.why_not_proven_own):
         return True
     if not same_namespace:
         return False
@@ -132,13 +138,13 @@ def _is_same_etcd(one: EtcdIdentity, other: EtcdIdentity, *, same_namespace: boo
     return not set(one.target.seeds).isdisjoint(other.target.seeds)
 
 
-def steer_gateways(seen: Observation) -> Action | Condition | None:
+def decide_gateway_policy(state: RolloutState) -> RolloutAction | Condition | None:
     """Return the action that the gateways' policy needs, or their condition Converged. None without them."""
-    spec = seen.file.spec
-    valid = seen.file.valid
-    etcd = seen.etcd
+    spec = state.policy_file.spec
+    valid = state.policy_file.valid
+    etcd = state.etcd
     # etcd may store a policy for the gateways: this process has written one, or the status shows one.
-    has_policy = seen.wrote_gateway_policy or seen.gateways is not None
+    has_policy = state.wrote_gateway_policy or state.gateways is not None
     if spec is None or not valid.status:
         consequence = "Gateways keep the last valid policy, and API servers are not checked"
         return (
@@ -148,30 +154,32 @@ def steer_gateways(seen: Observation) -> Action | Condition | None:
         )
     if spec.gateway is None and not has_policy:
         return None
-    if etcd.target is None or etcd.unproven or _find_conflict(seen):
-        why = etcd.fault or etcd.unproven or "another object is for the same etcd"
+    if etcd.target is None or etcd.why_not_proven_own or _find_conflict(state):
+        why = etcd.fault or etcd.why_not_proven_own or "another object is for the same etcd"
         message = f"the policy of the gateways is not changed: {why}"
         return Condition(None, "NotThisCluster", message)
-    action = Action.WRITE_GATEWAY_POLICY
-    return seen.gateways_converged if action in seen.done else action
+    action = RolloutAction.WRITE_GATEWAY_POLICY
+    return state.gateways_converged if action in state.completed_actions else action
 
 
-def hold_reason(seen: Observation) -> Condition | None:
+def why_rollout_is_blocked(state: RolloutState) -> Condition | None:
     """Return why this object may neither ask the API servers for their files nor migrate, or None."""
     # A condition stands in place of the API server's release if that is not known.
-    if isinstance(seen.server, Condition):
-        return seen.server
-    return _find_conflict(seen) or (unreleased_field(seen.file.spec) if seen.file.spec else None)
+    if isinstance(state.api_server_release, Condition):
+        return state.api_server_release
+    return _find_conflict(state) or (
+        unreleased_field_condition(state.policy_file.spec) if state.policy_file.spec else None
+    )
 
 
-def converge(seen: Observation) -> Action | Condition | None:
+def decide_convergence(state: RolloutState) -> RolloutAction | Condition | None:
     """Return the API servers' condition Converged, or the action that checks it. None if they are not asked."""
-    if seen.fleet is None:
+    if state.api_servers is None:
         return None
-    if condition := hold_reason(seen) or seen.converged:
+    if condition := why_rollout_is_blocked(state) or state.converged:
         return condition
-    if not (error := seen.migration_error):
-        return Action.CHECK_CONVERGED
+    if not (error := state.migration_error):
+        return RolloutAction.CHECK_CONVERGED
     # Without etcd, differing files can still be reported. But True would need etcd, to rule out a gateway.
-    files = files_converged(seen.fleet, seen.file.policy)
+    files = files_converged(state.api_servers, state.policy_file.policy)
     return Condition(None, error.reason, str(error)) if files.status else files

@@ -1,6 +1,6 @@
 """Builds the status of a StorageCompressionConfiguration from what was observed and decided. Pure.
 
-`decision.decide` calls `build_report` with `seen`, the observation of one reconcile. An *audit* is the
+`decision.decide` calls `build_report` with `state`, the observation of one reconcile. An *audit* is the
 operator's regular count of the stored values by their form.
 
 The *fleet* is all API servers. They compress by a policy file from Kubernetes 1.38 on. Before that, *gateways*
@@ -36,11 +36,11 @@ from etcdmaint.rollout.migration.migrator_risks import (
 )
 from etcdmaint.rollout.published_policy import SECRETS_SELECTED, UNKNOWN_RESOURCE
 from etcdmaint.rollout.reconcile.advice import REWRITE_NEEDED, with_next_step
-from etcdmaint.rollout.reconcile.observation import Observation
+from etcdmaint.rollout.reconcile.observation import RolloutState
 from etcdmaint.rollout.servers.fleet import BEHIND_GATEWAY, server_rows
-from etcdmaint.rollout.servers.readers import UNREADABLE
+from etcdmaint.rollout.servers.readers import FRAMES_UNREADABLE
 
-NEEDS_A_PERSON: Final = frozenset(
+REASONS_NEEDING_A_PERSON: Final = frozenset(
     {
         "NoRoom",
         "SizeUnknown",
@@ -51,7 +51,7 @@ NEEDS_A_PERSON: Final = frozenset(
         "MigrationFailed",
         "WebhookFailed",
         "ObjectsSkipped",
-        UNREADABLE,
+        FRAMES_UNREADABLE,
         "DefragFailed",
         OBJECTS_LEFT,
         REWRITE_NEEDED,
@@ -72,7 +72,7 @@ _GOOD_NEWS: Final = {
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class StatusReport:
     """A status without its conditions, those conditions, and the types of those that are worth an Event."""
 
     status: StorageCompressionStatus
@@ -81,32 +81,32 @@ class Report:
 
 
 def build_report(
-    seen: Observation,
+    state: RolloutState,
     server: ApiServerStatus | Condition,
     published: Condition,
     file_hash: str | None,
     gateways: Condition | None,
     converged: Condition | None,
     migration: MigrationStatus | None,
-) -> Report:
+) -> StatusReport:
     """Build the status. `gateways` and `converged` are Converged of the gateways and of the API servers.
 
     `server` is the API server's release, or why it is not known. `published` says whether the ConfigMap has the
     policy file. Ready is the first of Valid and the `needed` conditions that is not True, or else True. A
     condition's status None stands for Unknown.
     """
-    file = seen.file
-    etcd = seen.etcd
-    fleet = seen.fleet
-    audit = seen.audit
+    file = state.policy_file
+    etcd = state.etcd
+    fleet = state.api_servers
+    audit = state.audit
     has_etcd = file.spec is not None and file.spec.cluster_ref is not None
     # An audit of another etcd says nothing about this one.
     if not has_etcd or (audit and etcd.cluster_id not in (None, audit.cluster_id)):
         audit = None
-    rollout = rollout_conditions(seen, converged, migration)
+    rollout = rollout_conditions(state, converged, migration)
     if gateways:
         rollout.setdefault(CompressionCondition.CONVERGED, gateways)
-    if readable := _readable(seen):
+    if readable := _readable(state):
         rollout[CompressionCondition.READABLE] = readable
     # Gateways do not read the ConfigMap.
     needed = (
@@ -115,29 +115,31 @@ def build_report(
         None if gateways else published,
         rollout.get(CompressionCondition.MIGRATED),
     )
-    failure = etcd.fault or seen.audit_failure
+    failure = etcd.fault or state.audit_failure
     conditions = {
         CompressionCondition.READY: with_next_step(
-            seen, combine_into_ready(file.valid, *filter(None, needed))
+            state, combine_into_ready(file.valid, *filter(None, needed))
         ),
         CompressionCondition.VALID: file.valid,
         CompressionCondition.PUBLISHED: published,
-        CompressionCondition.AUDITED: audited(file.spec, audit, failure, etcd.unproven),
-        CompressionCondition.DAMAGED: damaged(audit),
+        CompressionCondition.AUDITED: audited_condition(
+            file.spec, audit, failure, etcd.why_not_proven_own
+        ),
+        CompressionCondition.DAMAGED: damaged_condition(audit),
         **rollout,
     }
     if audit is not None and audit.reversible is not None:
-        framed = fleet.framed if fleet else ()
-        conditions[CompressionCondition.REVERSIBLE] = reversible(audit, framed)
-    conditions |= _overdue(seen, audit, conditions)
+        framed = fleet.resources_seen_compressed if fleet else ()
+        conditions[CompressionCondition.REVERSIBLE] = reversible_condition(audit, framed)
+    conditions |= _overdue(state, audit, conditions)
     status = StorageCompressionStatus(
-        observed_generation=seen.generation,
+        observed_generation=state.generation,
         cluster_id=etcd.cluster_id,
-        config_map=seen.config_map_name if file_hash else None,
+        config_map=state.config_map_name if file_hash else None,
         hash=file_hash,
         api_server=server if isinstance(server, ApiServerStatus) else None,
         last_audit=audit,
-        gateways=seen.gateways,
+        gateways=state.gateways,
         api_servers=server_rows(fleet, file.policy) if fleet else None,
         migration=migration,
     )
@@ -147,26 +149,30 @@ def build_report(
         CompressionCondition.PUBLISHED if gateways else None,
     )
     warnings = (kind for kind, each in conditions.items() if is_warning(kind, each))
-    return Report(status, conditions, tuple(kind for kind in warnings if kind not in without_event))
+    return StatusReport(
+        status, conditions, tuple(kind for kind in warnings if kind not in without_event)
+    )
 
 
-def _readable(seen: Observation) -> Condition | None:
+def _readable(state: RolloutState) -> Condition | None:
     """Return the condition Readable. While etcd cannot be asked, the last one stays, as False or Unknown."""
-    last = find_condition(seen.stored.conditions, CompressionCondition.READABLE)
-    if last and seen.etcd.fault:
+    last = find_condition(state.status_at_start.conditions, CompressionCondition.READABLE)
+    if last and state.etcd.fault:
         status = False if last.get("status") == "False" else None
         return Condition(status, str(last.get("reason")), str(last.get("message")))
-    return seen.readable
+    return state.readable
 
 
 def _overdue(
-    seen: Observation, audit: AuditStatus | None, conditions: dict[CompressionCondition, Condition]
+    state: RolloutState,
+    audit: AuditStatus | None,
+    conditions: dict[CompressionCondition, Condition],
 ) -> dict[CompressionCondition, Condition]:
     """Return as Unknown the good conditions of an audit whose successor is a day late. Bad ones stay."""
-    interval = seen.file.spec.audit.interval if seen.file.spec else 0
+    interval = state.policy_file.spec.audit.interval if state.policy_file.spec else 0
     if not (audit and audit.completed_at):
         return {}
-    if (seen.now - audit.completed_at).total_seconds() < interval + DEFAULT_AUDIT_INTERVAL:
+    if (state.now - audit.completed_at).total_seconds() < interval + DEFAULT_AUDIT_INTERVAL:
         return {}
     step = "`etcdmaint storage scan` counts now" if interval else "set spec.audit.interval"
     message = f"the last audit ended at {format_time(audit.completed_at)}: {step}"
@@ -178,25 +184,25 @@ def _overdue(
 
 
 def rollout_conditions(
-    seen: Observation, converged: Condition | None, migration: MigrationStatus | None
+    state: RolloutState, converged: Condition | None, migration: MigrationStatus | None
 ) -> dict[CompressionCondition, Condition]:
     """Return the conditions about API servers that compress. Gateways give Converged until those take over."""
-    spec = seen.file.spec
+    spec = state.policy_file.spec
     conditions = {}
-    if seen.survives_upgrade:
-        conditions[CompressionCondition.SURVIVES_UPGRADE] = seen.survives_upgrade
+    if state.survives_upgrade:
+        conditions[CompressionCondition.SURVIVES_UPGRADE] = state.survives_upgrade
     if spec is None or converged is None:
         return conditions
-    taken_over = converged.status and seen.file.policy.compresses
+    taken_over = converged.status and state.policy_file.policy.compresses
     # An API server that compresses and also reads through a gateway (BEHIND_GATEWAY) is always reported.
     if spec.gateway is None or taken_over or converged.reason == BEHIND_GATEWAY:
         conditions[CompressionCondition.CONVERGED] = converged
     complete = migration is not None and migration.phase is MigrationPhase.COMPLETE
     # Fits says whether etcd has room for the values that grow. While an API server is away, the room is not
     # measured again, so an expired True is left out.
-    is_outdated = seen.fits_expired and seen.fleet and seen.fleet.fault
-    if seen.fits and not complete and not (seen.fits.status and is_outdated):
-        conditions[CompressionCondition.FITS] = seen.fits
+    is_outdated = state.fits_expired and state.api_servers and state.api_servers.fault
+    if state.fits and not complete and not (state.fits.status and is_outdated):
+        conditions[CompressionCondition.FITS] = state.fits
     if migration and spec.migration.enabled:
         migrated = Condition(complete, migration.reason, migration.message)
         conditions[CompressionCondition.MIGRATED] = migrated
@@ -206,7 +212,7 @@ def rollout_conditions(
 def is_warning(kind: CompressionCondition, said: Condition) -> bool:
     """Whether a condition is worth an Event."""
     if kind is CompressionCondition.MIGRATED:
-        return said.reason in NEEDS_A_PERSON
+        return said.reason in REASONS_NEEDING_A_PERSON
     if kind in (CompressionCondition.FITS, CompressionCondition.SURVIVES_UPGRADE):
         return not said.status
     if said.reason in (SECRETS_SELECTED, UNKNOWN_RESOURCE):
@@ -215,7 +221,7 @@ def is_warning(kind: CompressionCondition, said: Condition) -> bool:
     return said.status is (kind is CompressionCondition.DAMAGED)
 
 
-def audited(
+def audited_condition(
     spec: StorageCompressionSpec | None,
     audit: AuditStatus | None,
     failure: EtcdmaintError | None,
@@ -257,7 +263,7 @@ def audited(
     )
 
 
-def reversible(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
+def reversible_condition(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
     """Return the condition Reversible: whether etcd has room to store everything uncompressed.
 
     `framed` names the resources that API servers have compressed.
@@ -277,7 +283,7 @@ def reversible(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
     return Condition(False, "NoRoom", message)
 
 
-def damaged(audit: AuditStatus | None) -> Condition:
+def damaged_condition(audit: AuditStatus | None) -> Condition:
     """Return the condition Damaged. Its message counts the values by resource, and names no key."""
     if audit is None:
         return Condition(None, "NotAudited", "nothing has been counted yet")

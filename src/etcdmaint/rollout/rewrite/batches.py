@@ -23,12 +23,12 @@ from etcdmaint.health.room.fit import QuotaUsage, allowed_file_growth
 from etcdmaint.quantities import format_count
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite.batch_plan import (
-    MeasuredPace,
+    RewriteTimings,
     forecast_batches,
     is_worth_defragmenting,
     may_shrink,
 )
-from etcdmaint.rollout.rewrite.worklist import Feed, Worklist, largest_count_that_fits
+from etcdmaint.rollout.rewrite.worklist import KeyScanner, Worklist, largest_count_that_fits
 from etcdmaint.storage.room.portions import PortionWriter
 
 # The most defragmentations for one compaction that lacks room. History can grow faster than its steps remove
@@ -46,11 +46,11 @@ class RoomMaker:
     """Returns when the old revisions are gone."""
     defragment: Callable[[], Awaitable[object]] | None = None
     """Returns when every member is defragmented."""
-    feed: Feed | None = None
+    feed: KeyScanner | None = None
     """Reads the keys that are not rewritten. Without it, a compaction is assumed to copy the largest values."""
     announce: Callable[[Worklist, QuotaUsage], object] | None = None
     """Is called once, before the first compaction."""
-    tell_time_left: Callable[[int, float], object] | None = None
+    report_time_left: Callable[[int, float], object] | None = None
     """Gets the batches and the seconds that are left, before each batch but the first, if they are known."""
 
 
@@ -67,8 +67,8 @@ class UnwrittenValues:
 
 
 @dataclass
-class Batches(PortionWriter[PendingValue]):
-    """One rewrite of the values in `work`. `history` is the number of revisions that are not compacted.
+class BatchedRewrite(PortionWriter[PendingValue]):
+    """One rewrite of the values in `worklist`. `history` is the number of revisions that are not compacted.
 
     `measure` must include all that was written. `write` may return None if it has written every value.
 
@@ -77,10 +77,10 @@ class Batches(PortionWriter[PendingValue]):
     in `_usage`, and `_begin_round` also resets the batch's counts.
     """
 
-    work: Worklist
+    worklist: Worklist
     measure: Callable[[], Awaitable[QuotaUsage]]
     write: Callable[[Sequence[PendingValue]], Awaitable[UnwrittenValues | None]]
-    maker: RoomMaker
+    room_maker: RoomMaker
     history: int
     max_items_per_portion: int = PortionWriter.max_items_per_portion
 
@@ -91,7 +91,7 @@ class Batches(PortionWriter[PendingValue]):
         self._is_defragmented = False
         # False if the last defragmentation has not shrunk the file. Only a lack of room then causes another.
         self._defragmenting_helps = True
-        self._pace = MeasuredPace()
+        self._pace = RewriteTimings()
         self._batch_began = 0.0
         self._reset_batch()
 
@@ -104,8 +104,8 @@ class Batches(PortionWriter[PendingValue]):
 
     async def run(self) -> None:
         """Write all values. Raises ClusterNotHealthy if no room can be made, and what the calls raise."""
-        work = self.work
-        maker = self.maker
+        work = self.worklist
+        maker = self.room_maker
         await self._refresh()
         if maker.feed and not work.fits_at_once(self._usage):
             await work.read_other_keys(maker.feed)
@@ -139,20 +139,20 @@ class Batches(PortionWriter[PendingValue]):
 
     def _room(self, size: int, items: int) -> float:
         """Return the bytes that can be written, if this batch gains so many `items` of `size` bytes in all."""
-        work = self.work
+        work = self.worklist
         first = self._done - self._written
         end = self._done + items
         # Another client's compaction hides the growth from the measurements.
-        written = max(self._grown, work.new_bytes(first, self._done) if work.is_exact else 0)
+        written = max(self._grown, work.new_bytes(first, self._done) if work.has_exact_sizes else 0)
         # Which values of the next portion are refused shows only afterwards.
         staying = self._staying_bytes + work.old_bytes(self._done, end)
-        return work.room(self._usage, first, end, written + size, staying)
+        return work.writable_bytes(self._usage, first, end, written + size, staying)
 
     async def _send(self, portion: Sequence[PendingValue]) -> None:
         unwritten = await self.write(portion) or UnwrittenValues()
         for at, value in enumerate(portion, self._done):
             if value.key in unwritten.keys:
-                self._staying_bytes += self.work.old_bytes(at, at + 1)
+                self._staying_bytes += self.worklist.old_bytes(at, at + 1)
             else:
                 self._has_written = True
         self._changed_values += unwritten.changed
@@ -192,13 +192,13 @@ class Batches(PortionWriter[PendingValue]):
         """Compact, measure again, and defragment if that saves batches."""
         last_batch = self._written
         paused_at = _now()
-        if self.maker.feed:
-            await self.work.read_other_keys(self.maker.feed)
+        if self.room_maker.feed:
+            await self.worklist.read_other_keys(self.room_maker.feed)
         await self._compact()
         self._reset_batch()
         await self._begin_round()
         if self._defragmenting_helps and is_worth_defragmenting(
-            self.work, self._usage, self._done, last_batch
+            self.worklist, self._usage, self._done, last_batch
         ):
             self._is_defragmented = await self._defragment()
         if last_batch:
@@ -211,21 +211,21 @@ class Batches(PortionWriter[PendingValue]):
 
     def _tell_time_left(self) -> None:
         """Forecast the remaining batches, and report their time at the measured pace."""
-        work = self.work
-        maker = self.maker
-        if not (maker.tell_time_left and work.is_exact and work.knows_store):
+        work = self.worklist
+        maker = self.room_maker
+        if not (maker.report_time_left and work.has_exact_sizes and work.has_scanned_all_keys):
             return
         defragments = maker.defragment is not None
         forecast = forecast_batches(work, self._usage, defragments=defragments, first=self._done)
-        if not forecast.left:
+        if not forecast.values_without_room:
             seconds = self._pace.seconds_for(len(work.values) - self._done, forecast.batches)
-            maker.tell_time_left(forecast.batches, seconds)
+            maker.report_time_left(forecast.batches, seconds)
 
     async def _compact(self) -> None:
         """Compact. If no step of the compaction has room, defragment and try again, a few times at most."""
         for attempt in range(_MAX_DEFRAGMENTATIONS + 1):
             try:
-                await self.maker.compact()
+                await self.room_maker.compact()
                 break
             except ClusterNotHealthy as error:
                 if error.reason != "NoRoom" or attempt == _MAX_DEFRAGMENTATIONS:
@@ -244,18 +244,18 @@ class Batches(PortionWriter[PendingValue]):
     async def _defragment(self) -> bool:
         """Have the members defragmented. Return False if that is not allowed, or would not help."""
         before = self._usage
-        if self.maker.defragment is None or not may_shrink(self.work, before, self._done):
+        if self.room_maker.defragment is None or not may_shrink(self.worklist, before, self._done):
             return False
-        await self.maker.defragment()
+        await self.room_maker.defragment()
         await self._refresh()
         self._defragmenting_helps = self._usage.bytes_below_quota > before.bytes_below_quota
         return True
 
     def _no_room(self) -> ClusterNotHealthy:
         usage = self._usage
-        left = format_count(len(self.work.values) - self._done, "value is", "values are")
+        left = format_count(len(self.worklist.values) - self._done, "value is", "values are")
         remedy = "Delete objects"
-        if self.maker.defragment is None and may_shrink(self.work, usage, self._done):
+        if self.room_maker.defragment is None and may_shrink(self.worklist, usage, self._done):
             remedy = (
                 f"Run {'`etcdmaint compact` and ' if self._history else ''}`etcdmaint defrag --all`"
             )

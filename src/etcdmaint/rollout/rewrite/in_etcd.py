@@ -1,7 +1,7 @@
 """Writes stored values again directly in etcd, compressed or as API servers wrote them.
 
 `storage rewrite` and the `gateway` commands use it. A compressed value is a *frame*, and any other is *bare*.
-`RewritePass.scan` finds the values that miss a `Goal`, and `Rewriter.write` writes them in batches.
+`RewritePass.scan` finds the values that miss a `RewriteGoal`, and `Rewriter.write` writes them in batches.
 
 A value is written only if no client has changed it since it was read. So a rewrite can run while API servers
 do, and be interrupted at any time. For compressed values, etcd also checks that the policy has not changed.
@@ -41,7 +41,7 @@ from etcdmaint.etcd.types import Compare, KeyValue, PutOp, RangeOp, RangeResult
 from etcdmaint.health.room.disk import Volumes
 from etcdmaint.health.room.fit import QuotaUsage
 from etcdmaint.rollout.plan import PendingValue
-from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
+from etcdmaint.rollout.rewrite.batches import BatchedRewrite, RoomMaker, UnwrittenValues
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.room.portions import COMMIT_SECONDS
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
@@ -51,7 +51,7 @@ from etcdmaint.task_group import TaskGroup
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
 
-AT_ONCE: Final = 16
+MAX_CONCURRENT_WRITES: Final = 16
 """Concurrent writes."""
 
 _RESTART_SECONDS: Final = 120.0
@@ -86,7 +86,7 @@ class RewriteReport:
 
 
 @dataclass(frozen=True, slots=True)
-class Goal:
+class RewriteGoal:
     """The form to bring values into: bare without `transformers`, else framed for the resources in `compress`.
 
     `condition` is a comparison that each write also requires: that the gateways' policy is unchanged.
@@ -99,7 +99,7 @@ class Goal:
     condition: Compare | None = None
     chain_for: Callable[[bytes], ResourceChain] | None = None
 
-    def form_of(self, kv: KeyValue) -> bytes | None:
+    def converted_value(self, kv: KeyValue) -> bytes | None:
         """Return the value to store instead, or None if it can stay. Raises FrameError and EncryptionError."""
         if self.transformers is None:
             if self.chain_for and kv.value.startswith(ENCRYPTED_MAGIC):
@@ -117,12 +117,12 @@ class RewritePass:
     """What one scan has found to write for a goal, and what has become of it so far."""
 
     progress: ScanProgress
-    goal: Goal
-    work: Worklist
+    goal: RewriteGoal
+    worklist: Worklist
     report: RewriteReport = field(default_factory=RewriteReport)
 
     @classmethod
-    async def scan(cls, scanner: Scanner, progress: ScanProgress, goal: Goal) -> RewritePass:
+    async def scan(cls, scanner: Scanner, progress: ScanProgress, goal: RewriteGoal) -> RewritePass:
         """Read all that is left of `progress`, and keep keys and sizes. Raises as `Rewriter.write`."""
         rewrite_pass = cls(progress, goal, Worklist(progress.left))
         await scanner.feed(progress, rewrite_pass._take)
@@ -131,8 +131,8 @@ class RewritePass:
     def _take(self, entries: Iterable[KeyValue]) -> None:
         entries = list(entries)
         changes = _convert(entries, self)
-        self.work.take(entries)
-        self.work.add(PendingValue(kv.mod_revision, kv.key, len(new)) for kv, new in changes)
+        self.worklist.record_scanned(entries)
+        self.worklist.add(PendingValue(kv.mod_revision, kv.key, len(new)) for kv, new in changes)
 
 
 class _PolicyChanged(Exception):
@@ -166,19 +166,21 @@ class Rewriter:
         # Each failure moves the writes on to the next member.
         self._failures = 0
 
-    async def write(self, found: RewritePass, maker: RoomMaker) -> None:
+    async def write(self, rewrite_pass: RewritePass, room_maker: RoomMaker) -> None:
         """Read and write each value of a pass. Raises EtcdError, ClusterNotHealthy and KmsUnavailable.
 
-        `Batches` chooses the portions, calls `_measure` and `_send`, and makes room through `maker`. If the
+        `BatchedRewrite` chooses the portions, calls `_measure` and `_send`, and makes room through `room_maker`. If the
         policy changes, this returns early without an error.
         """
-        if not found.work.values:
+        if not rewrite_pass.worklist.values:
             return
         history = (await read_voter_history(self._cluster)).uncompacted_revisions
-        measure = partial(self._measure, found.progress)
-        send = partial(self._send, found)
+        measure = partial(self._measure, rewrite_pass.progress)
+        send = partial(self._send, rewrite_pass)
         with suppress(_PolicyChanged):
-            await Batches(found.work, measure, send, maker, history, self.most_in_portion).run()
+            await BatchedRewrite(
+                rewrite_pass.worklist, measure, send, room_maker, history, self.most_in_portion
+            ).run()
 
     async def _measure(self, progress: ScanProgress) -> QuotaUsage:
         """Measure every member, and wait for one that restarts: it will have to store the same."""
@@ -206,15 +208,17 @@ class Rewriter:
             with suppress(*TRANSIENT_ERRORS):
                 await self._cluster.refresh()
 
-    async def _send(self, found: RewritePass, portion: Sequence[PendingValue]) -> UnwrittenValues:
+    async def _send(
+        self, rewrite_pass: RewritePass, portion: Sequence[PendingValue]
+    ) -> UnwrittenValues:
         """Write one portion, and return the values that cannot be converted any more."""
         unwritten = set[bytes]()
         for values in _groups(portion):
-            unwritten |= await self._send_until_answered(found, values)
+            unwritten |= await self._send_until_answered(rewrite_pass, values)
         return UnwrittenValues(unwritten)
 
     async def _send_until_answered(
-        self, found: RewritePass, values: Sequence[PendingValue]
+        self, rewrite_pass: RewritePass, values: Sequence[PendingValue]
     ) -> set[bytes]:
         """Write these values, and try other members after a transient error, such as a change of leader.
 
@@ -228,7 +232,7 @@ class Rewriter:
                     await self._cluster.refresh()
                 voters = list(voter_clients(self._cluster).values())
                 return await self._read_and_write(
-                    voters[self._failures % len(voters)], found, values
+                    voters[self._failures % len(voters)], rewrite_pass, values
                 )
             # These are the transient errors.
             except* TRANSIENT_ERRORS:
@@ -239,38 +243,38 @@ class Rewriter:
             await self._clock.sleep(1.0)
 
     async def _read_and_write(
-        self, member: MemberClient, found: RewritePass, values: Sequence[PendingValue]
+        self, member: MemberClient, rewrite_pass: RewritePass, values: Sequence[PendingValue]
     ) -> set[bytes]:
         """Read these values again, and convert and write the unchanged ones.
 
         Return the keys of the unchanged ones that were not converted. Raises _PolicyChanged.
         """
-        conditions = [found.goal.condition] if found.goal.condition else []
+        conditions = [rewrite_pass.goal.condition] if rewrite_pass.goal.condition else []
         revisions = {value.key: value.revision for value in values}
         answer = await member.txn(conditions, [RangeOp(key) for key in revisions])
         stored = [
             kv for read in answer.responses if isinstance(read, RangeResult) for kv in read.kvs
         ]
         unchanged = [kv for kv in stored if kv.mod_revision == revisions[kv.key]]
-        found.report.changed += len(values) - len(unchanged)
+        rewrite_pass.report.changed += len(values) - len(unchanged)
         if not answer.succeeded:
             raise _PolicyChanged
-        changes = await asyncio.to_thread(list, _convert(unchanged, found))
+        changes = await asyncio.to_thread(list, _convert(unchanged, rewrite_pass))
         await self._scanner.charge_rate_limit(
             sum(len(kv.value) + len(value) for kv, value in changes)
         )
         async with TaskGroup() as group:
             for kv, value in changes:
-                group.create_task(self._write(member, found, kv, value))
+                group.create_task(self._write(member, rewrite_pass, kv, value))
         return {kv.key for kv in unchanged} - {kv.key for kv, _ in changes}
 
     async def _write(
-        self, member: MemberClient, found: RewritePass, kv: KeyValue, value: bytes
+        self, member: MemberClient, rewrite_pass: RewritePass, kv: KeyValue, value: bytes
     ) -> None:
         """Write one value with its lease, unless it or the policy has changed, and count the outcome."""
         compare = [Compare.mod_revision(kv.key, kv.mod_revision)]
-        if found.goal.condition is not None:
-            compare.append(found.goal.condition)
+        if rewrite_pass.goal.condition is not None:
+            compare.append(rewrite_pass.goal.condition)
         try:
             answer = await member.txn(compare, [PutOp(kv.key, value, lease=kv.lease)])
             succeeded = answer.succeeded
@@ -278,9 +282,9 @@ class Rewriter:
             # etcd has deleted the key with its lease.
             succeeded = False
         if succeeded:
-            found.report.written += 1
+            rewrite_pass.report.written += 1
         else:
-            found.report.changed += 1
+            rewrite_pass.report.changed += 1
 
 
 def _groups(values: Iterable[PendingValue]) -> Iterator[list[PendingValue]]:
@@ -288,19 +292,21 @@ def _groups(values: Iterable[PendingValue]) -> Iterator[list[PendingValue]]:
     group: list[PendingValue] = []
     for value in values:
         group.append(value)
-        if len(group) == AT_ONCE or sum(each.size for each in group) >= _GROUP_BYTES:
+        if len(group) == MAX_CONCURRENT_WRITES or sum(each.size for each in group) >= _GROUP_BYTES:
             yield group
             group = []
     if group:
         yield group
 
 
-def _convert(entries: Iterable[KeyValue], found: RewritePass) -> Iterator[tuple[KeyValue, bytes]]:
+def _convert(
+    entries: Iterable[KeyValue], rewrite_pass: RewritePass
+) -> Iterator[tuple[KeyValue, bytes]]:
     """Yield the values that change, each with its new form, and report those that cannot be read."""
-    report = found.report
+    report = rewrite_pass.report
     for kv in entries:
         try:
-            value = found.goal.form_of(kv)
+            value = rewrite_pass.goal.converted_value(kv)
         except UnsupportedAlgorithm:
             report.newer += 1
             continue

@@ -26,7 +26,7 @@ from etcdmaint.storage.room.neighbors import Neighbors
 from etcdmaint.storage.scan import ALL_KEYS, ScanProgress, Span
 from etcdmaint.storage.usage import entry_file_bytes
 
-Feed = Callable[[ScanProgress, Callable[[Iterable[KeyValue]], object]], Awaitable[None]]
+KeyScanner = Callable[[ScanProgress, Callable[[Iterable[KeyValue]], object]], Awaitable[None]]
 """Reads some keys, as `Scanner.feed` does."""
 
 
@@ -40,20 +40,20 @@ def largest_count_that_fits(most: int, fits: Callable[[int], bool]) -> int:
 class Worklist:
     """The values to write, and their neighbors in the file. All sizes are bytes of the file.
 
-    Fill it by a scan of the sorted `spans`, through `take` and `add`, before you ask anything. `first` and
-    `end` select values as in a slice. Without `is_exact`, their new sizes are upper bounds.
+    Fill it by a scan of the sorted `spans`, through `record_scanned` and `add`, before you ask anything. `first` and
+    `end` select values as in a slice. Without `has_exact_sizes`, their new sizes are upper bounds.
     """
 
     def __init__(self, spans: Sequence[Span] = ()) -> None:
         self.spans = tuple(spans)
-        self.is_exact = True
+        self.has_exact_sizes = True
         self._pending = PackedRows()
         self._lengths = PackedRows()
         self._sizes = Counter[int]()
         # A page is copied whole, also if little stays on it.
         self._neighbors = Neighbors(self._revisions(), slack=PAGE_BYTES)
 
-    def take(self, entries: Sequence[KeyValue]) -> None:
+    def record_scanned(self, entries: Sequence[KeyValue]) -> None:
         """Record the revision and size of scanned values, whether they are to be written or not."""
         self._neighbors.take(entries)
         self._lengths.extend((kv.mod_revision, len(kv.key) + len(kv.value)) for kv in entries)
@@ -64,11 +64,11 @@ class Worklist:
         self._pending.extend(pending)
 
     @property
-    def knows_store(self) -> bool:
+    def has_scanned_all_keys(self) -> bool:
         """Whether every key was read."""
         return self.spans == (ALL_KEYS,)
 
-    async def read_other_keys(self, feed: Feed) -> None:
+    async def read_other_keys(self, feed: KeyScanner) -> None:
         """Scan the keys outside `spans`, unless that was done. Raises what `feed` raises."""
         # Pair the end of each span with the start of the next. In etcd's ranges, b"\0" is both the first key
         # and "no end".
@@ -77,9 +77,9 @@ class Worklist:
             span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]
         )
         if others:
-            await feed(ScanProgress(others), lambda entries: self.take(list(entries)))
+            await feed(ScanProgress(others), lambda entries: self.record_scanned(list(entries)))
         self.spans = (ALL_KEYS,)
-        await asyncio.to_thread(self.defragmented, 0)  # The first call sorts all values.
+        await asyncio.to_thread(self.db_size_after_defrag, 0)  # The first call sorts all values.
 
     @cached_property
     def values(self) -> Sequence[PendingValue]:
@@ -92,26 +92,28 @@ class Worklist:
 
     def old_bytes(self, first: int, end: int) -> int:
         """Return what these values take before, or 0 unless every key was read."""
-        return self._old_sums[end] - self._old_sums[first] if self.knows_store else 0
+        return self._old_sums[end] - self._old_sums[first] if self.has_scanned_all_keys else 0
 
-    def defragmented(self, done: int) -> int:
-        """Estimate the file's size after `done` values are written, a compaction and a defragmentation.
+    def db_size_after_defrag(self, values_written: int) -> int:
+        """Estimate the file's size after `values_written` values are written, a compaction and a defragmentation.
 
         Return 0 if that is not known.
         """
-        if not self.knows_store or (done and not self.is_exact):
+        if not self.has_scanned_all_keys or (values_written and not self.has_exact_sizes):
             return 0
         # The share of the store that is not rewritten yet shrinks like the whole. For example, with 75 % left
         # of a store that packs into 400 MB, and 20 MB of new values, the file has 320 MB.
-        unwritten = 1 - self.old_bytes(0, done) / max(1, self._stored.total_bytes)
-        return int(unwritten * self._packed_bytes) + self.new_bytes(0, done)
+        unwritten = 1 - self.old_bytes(0, values_written) / max(1, self._stored.total_bytes)
+        return int(unwritten * self._packed_bytes) + self.new_bytes(0, values_written)
 
-    def room(self, usage: QuotaUsage, first: int, end: int, size: int, staying: int = 0) -> int:
+    def writable_bytes(
+        self, usage: QuotaUsage, first: int, end: int, size: int, staying: int = 0
+    ) -> int:
         """Return the bytes that can be written, if these values are one batch that writes `size` bytes.
 
         Values that are not written after all are copied like any neighbor. They take `staying` bytes.
         """
-        if not self.knows_store:
+        if not self.has_scanned_all_keys:
             return room_in_batch(usage, size, end - first)
         copied_neighbors = self._neighbors.copied(first, end) + staying
         last_page_bytes = self._last_page_sums[end] - self._last_page_sums[first]
@@ -128,7 +130,7 @@ class Worklist:
 
         def fits(number: int) -> bool:
             size = self.new_bytes(first, first + number)
-            return size <= self.room(usage, first, first + number, size)
+            return size <= self.writable_bytes(usage, first, first + number, size)
 
         return first + largest_count_that_fits(len(self.values) - first, fits)
 

@@ -18,10 +18,10 @@ from etcdmaint.kube.api_servers.known_servers import KnownApiServers, known_serv
 from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import Json, KubeApi
 from etcdmaint.kube.resources import NAMESPACES
-from etcdmaint.rollout.migration.by_api import read_definition
+from etcdmaint.rollout.migration.by_api import read_crd
 from etcdmaint.rollout.servers.fleet import LoadedPolicy
 from etcdmaint.rollout.servers.kubeadm import downgrade_warnings
-from etcdmaint.rollout.verification import ApiServer
+from etcdmaint.rollout.verification import ApiServerFacts
 
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 _RETRY_STATUSES = (429, 503, 504)
@@ -49,23 +49,29 @@ class ApiServerClient:
         """Close the connections."""
         await self._api.close()
 
-    async def facts(self) -> ApiServer:
+    async def read_release_and_policy(self) -> ApiServerFacts:
         """Read the release and the compression policy of the API server."""
         version = str((await self._api.server_version()).get("gitVersion", ""))
         try:
             metrics = await self._api.get_text("/metrics")
         except KubeError:
-            return ApiServer(self.url, version, None)
+            return ApiServerFacts(self.url, version, None)
         loaded = LoadedPolicy.parse(metrics)
         # The start time identifies the process: two are unlikely to start in the same hundredth of a second.
-        return ApiServer(self.url, version, loaded.hash, loaded.started, loaded.framed)
+        return ApiServerFacts(
+            self.url,
+            version,
+            loaded.hash,
+            loaded.process_start_time,
+            loaded.resources_seen_compressed,
+        )
 
     async def cluster_uid(self) -> str:
         """Read the UID of Namespace kube-system, which no two clusters share."""
         namespace = await self._api.get(NAMESPACES, "", "kube-system")
         return str(namespace["metadata"]["uid"])
 
-    async def known_servers(self) -> int | None:
+    async def count_api_servers(self) -> int | None:
         """Count the API servers, also those that are down; None if that is not known."""
         try:
             known = self._known = await known_servers(self._api)
@@ -73,14 +79,14 @@ class ApiServerClient:
             return None
         return known.count if known.hosts_with_lease else None
 
-    async def warnings(self, *, of_all: bool) -> list[str]:
+    async def warnings(self, *, for_all_resources: bool) -> list[str]:
         """Return warnings of API servers that are down.
 
-        With `of_all`, for a check of all resources, also of the compression flags that kubeadm would set again.
+        With `for_all_resources`, for a check of all resources, also of the compression flags that kubeadm would set again.
         """
         try:
             missing = (self._known or await known_servers(self._api)).incomplete_reason
-            flags = await downgrade_warnings(self._api) if of_all else []
+            flags = await downgrade_warnings(self._api) if for_all_resources else []
             return list(filter(None, [missing, *flags]))
         except KubeError as error:
             return [f"the API servers and their flags cannot be listed: {error}"]
@@ -98,7 +104,7 @@ class ApiServerClient:
         except KubeError:
             # A conversion webhook may be down. Objects that were just rewritten need none in this version.
             with suppress(KubeError):
-                crd = await read_definition(self._api, served)
+                crd = await read_crd(self._api, served)
                 if crd and crd.storage_version != served.version:
                     return await self._count(
                         replace(served, version=crd.storage_version).path(), revision

@@ -29,7 +29,7 @@ from etcdmaint.kube.api_servers.known_servers import ApiServerPod, KnownApiServe
 from etcdmaint.kube.client import Forbidden, Json, KubeApi
 from etcdmaint.rollout.plan import group_and_plural
 from etcdmaint.rollout.published_policy import can_compress, read_version
-from etcdmaint.rollout.servers.routes import count_probes, read_records
+from etcdmaint.rollout.servers.routes import count_probes, read_gateway_records
 
 BEHIND_GATEWAY: Final = "BehindGateway"
 # How many resources are probed for a gateway, apart from those that the policy names. Without a gateway, each
@@ -44,15 +44,15 @@ _FRAMES: Final = ("deflate", "stored")
 class LoadedPolicy:
     """What the metrics of one API server show about compression.
 
-    `hash` is that of its file, or "" without one. `started` is its start time, which differs after a restart.
-    Since then, it has read or written compressed values of the resources in `framed`, and has found that its
-    file selects those in `selected`.
+    `hash` is that of its file, or "" without one. `process_start_time` is its start time, which differs after a restart.
+    Since then, it has read or written compressed values of the resources in `resources_seen_compressed`, and has found that its
+    file selects those in `selected_resources`.
     """
 
     hash: str = ""
-    started: str = ""
-    framed: frozenset[str] = frozenset()
-    selected: frozenset[str] = frozenset()
+    process_start_time: str = ""
+    resources_seen_compressed: frozenset[str] = frozenset()
+    selected_resources: frozenset[str] = frozenset()
 
     @classmethod
     def parse(cls, metrics: str) -> LoadedPolicy:
@@ -79,21 +79,21 @@ def _samples(metrics: str, name: str) -> Iterator[dict[str, str]]:
 
 
 @dataclass(frozen=True, slots=True)
-class FleetServer:
-    """One API server at `host:port`, with its answer to /version. `fault` says why `loaded` is None."""
+class ObservedApiServer:
+    """One API server at `host:port`, with its answer to /version. `fault` says why `loaded_policy` is None."""
 
     address: str
     version: Json = field(default_factory=dict)
-    loaded: LoadedPolicy | None = None
+    loaded_policy: LoadedPolicy | None = None
     fault: str = ""
 
 
 @dataclass(frozen=True, slots=True)
-class Fleet:
-    """The API servers that publish an address. `missing` says why there may be more."""
+class ApiServerSet:
+    """The API servers that publish an address. `incomplete_reason` says why there may be more."""
 
-    servers: tuple[FleetServer, ...] = ()
-    missing: str = ""
+    servers: tuple[ObservedApiServer, ...] = ()
+    incomplete_reason: str = ""
     pods: tuple[ApiServerPod, ...] = field(default=(), compare=False)
     """Also those of the API servers that are down."""
 
@@ -101,26 +101,34 @@ class Fleet:
     def fault(self) -> str:
         """Why the file of some API server is not known; "" if all are."""
         faults = [f"API server {each.address} {each.fault}" for each in self.servers if each.fault]
-        return "; ".join(filter(None, [*faults, self.missing]))
+        return "; ".join(filter(None, [*faults, self.incomplete_reason]))
 
     @property
-    def too_old(self) -> list[str]:
+    def addresses_before_1_38(self) -> list[str]:
         """The addresses of the API servers whose release cannot compress."""
         versions = ((each.address, read_version(each.version)) for each in self.servers)
         return [address for address, version in versions if version and not can_compress(version)]
 
     @property
-    def files(self) -> frozenset[str]:
+    def loaded_policy_hashes(self) -> frozenset[str]:
         """The hashes of the compression files that are loaded."""
-        return frozenset(each.loaded.hash for each in self.servers if each.loaded) - {""}
+        return frozenset(each.loaded_policy.hash for each in self.servers if each.loaded_policy) - {
+            ""
+        }
 
     @property
-    def framed(self) -> frozenset[str]:
+    def resources_seen_compressed(self) -> frozenset[str]:
         """The resources of which any API server has seen frames."""
-        return frozenset().union(*(each.loaded.framed for each in self.servers if each.loaded))
+        return frozenset().union(
+            *(
+                each.loaded_policy.resources_seen_compressed
+                for each in self.servers
+                if each.loaded_policy
+            )
+        )
 
 
-async def read_fleet(api: KubeApi, known: KnownApiServers | None = None) -> Fleet:
+async def read_api_servers(api: KubeApi, known: KnownApiServers | None = None) -> ApiServerSet:
     """Ask each API server at its own address. They are listed unless they are `known`.
 
     Raises KubeError while the Kubernetes API does not answer.
@@ -128,35 +136,41 @@ async def read_fleet(api: KubeApi, known: KnownApiServers | None = None) -> Flee
     try:
         known = known or await known_servers(api)
     except Forbidden as error:
-        return Fleet(missing=f"the API servers cannot be listed: {error}")
+        return ApiServerSet(incomplete_reason=f"the API servers cannot be listed: {error}")
     # One after the other: each page of metrics has megabytes.
     servers = [await read_server(api, address) for address in known.addresses or (api.address,)]
-    return Fleet(tuple(servers), known.incomplete_reason, known.pods)
+    return ApiServerSet(tuple(servers), known.incomplete_reason, known.pods)
 
 
-async def read_server(api: KubeApi, address: str) -> FleetServer:
+async def read_server(api: KubeApi, address: str) -> ObservedApiServer:
     """Ask one API server. Its file counts as loaded once it is ready."""
     server = api.for_server(address)
     version: Json = {}
     try:
         version = await server.server_version()
         await server.get_text("/readyz")
-        return FleetServer(address, version, LoadedPolicy.parse(await server.get_text("/metrics")))
+        return ObservedApiServer(
+            address, version, LoadedPolicy.parse(await server.get_text("/metrics"))
+        )
     except KubeError as error:
         how = "denies access" if isinstance(error, Forbidden) else "is not ready"
-        return FleetServer(address, version, fault=f"{how}: {error}")
+        return ObservedApiServer(address, version, fault=f"{how}: {error}")
     finally:
         await server.close()
 
 
-def has_policy(server: FleetServer, policy: Policy) -> bool:
+def has_policy(server: ObservedApiServer, policy: Policy) -> bool:
     """Whether an API server follows this policy. One without a file compresses nothing."""
-    if server.loaded is None:
+    if server.loaded_policy is None:
         return False
-    return server.loaded.hash == policy.hash or not (server.loaded.hash or policy.compresses)
+    return server.loaded_policy.hash == policy.hash or not (
+        server.loaded_policy.hash or policy.compresses
+    )
 
 
-def converged(fleet: Fleet, policy: Policy, behind: Collection[str] = ()) -> Condition:
+def converged_condition(
+    api_servers: ApiServerSet, policy: Policy, behind: Collection[str] = ()
+) -> Condition:
     """The condition Converged. `behind` has the addresses of API servers that compress behind a gateway."""
     if behind:
         message = (
@@ -164,86 +178,92 @@ def converged(fleet: Fleet, policy: Policy, behind: Collection[str] = ()) -> Con
             "updates that change nothing are written: connect it to etcd directly"
         )
         return Condition(False, BEHIND_GATEWAY, message)
-    others = [s.address for s in fleet.servers if s.loaded and not has_policy(s, policy)]
+    others = [
+        s.address for s in api_servers.servers if s.loaded_policy and not has_policy(s, policy)
+    ]
     if others:
-        differ = len({each.loaded.hash for each in fleet.servers if each.loaded}) > 1
+        differ = (
+            len({each.loaded_policy.hash for each in api_servers.servers if each.loaded_policy}) > 1
+        )
         message = (
             f"the policy is not loaded by API server {', '.join(others)}: with kubeadm, run `etcdmaint "
             "compression install` on its host"
         )
-        if old := fleet.too_old:
+        if old := api_servers.addresses_before_1_38:
             message = f"API server {', '.join(old)} cannot compress: upgrade it to Kubernetes 1.38"
-            if len(old) == len(fleet.servers):
+            if len(old) == len(api_servers.servers):
                 message += ", or run `etcdmaint gateway enable RESOURCE`"
         return Condition(False, "FilesDiffer" if differ else "NotLoaded", message)
-    if fleet.fault:
-        return Condition(None, "ApiServerUnknown", fleet.fault)
+    if api_servers.fault:
+        return Condition(None, "ApiServerUnknown", api_servers.fault)
     return Condition(True, "Converged", "every API server has loaded the policy")
 
 
-def server_rows(fleet: Fleet, policy: Policy) -> tuple[ApiServerRow, ...]:
+def server_rows(api_servers: ApiServerSet, policy: Policy) -> tuple[ApiServerRow, ...]:
     """List the API servers as the status does."""
     return tuple(
         ApiServerRow(
             address=each.address,
             version=each.version.get("gitVersion"),
-            hash=each.loaded.hash if each.loaded else None,
-            current=has_policy(each, policy) if each.loaded else None,
+            hash=each.loaded_policy.hash if each.loaded_policy else None,
+            current=has_policy(each, policy) if each.loaded_policy else None,
         )
-        for each in fleet.servers
+        for each in api_servers.servers
     )
 
 
-class FleetObserver:
-    """Caches the fleet. It asks again if a server has restarted or was not ready, or after `every` seconds."""
+class ApiServersObserver:
+    """Caches the fleet. It asks again if a server has restarted or was not ready, or after `interval_seconds` seconds."""
 
-    def __init__(self, api: KubeApi, clock: Clock, every: float) -> None:
+    def __init__(self, api: KubeApi, clock: Clock, interval_seconds: float) -> None:
         self._api = api
         self._clock = clock
-        self._every = every
+        self._every = interval_seconds
         self._due = 0.0
         self._restart_marks = frozenset[str]()
-        # The addresses of the API servers behind a gateway. None until `converged` has probed this `fleet`.
+        # The addresses of the API servers behind a gateway. None until `converged` has probed this `api_servers`.
         self._behind: list[str] | None = None
-        self.fleet = Fleet()
+        self.api_servers = ApiServerSet()
 
-    async def refresh(self, *, now: bool = False) -> Fleet:
+    async def refresh(self, *, force: bool = False) -> ApiServerSet:
         """Return the fleet, and ask it first if that is due. Raises KubeError.
 
-        With `now`, it always asks, and lists the API servers without the watch cache.
+        With `force`, it always asks, and lists the API servers without the watch cache.
         """
         known = None
-        # `read_fleet` tries again, and reports a missing right.
+        # `read_api_servers` tries again, and reports a missing right.
         with suppress(Forbidden):
-            known = await known_servers(self._api, needs_pods=False, cached=not now)
+            known = await known_servers(self._api, needs_pods=False, cached=not force)
         moment = self._clock.monotonic()
         # These change when an API server restarts, and so may have loaded another file.
         marks = known.restart_marks if known else frozenset()
-        if now or self.fleet.fault or marks != self._restart_marks or moment >= self._due:
-            self.fleet = await read_fleet(self._api, known)
+        if force or self.api_servers.fault or marks != self._restart_marks or moment >= self._due:
+            self.api_servers = await read_api_servers(self._api, known)
             self._behind = None
             self._restart_marks, self._due = marks, moment + self._every
-        return self.fleet
+        return self.api_servers
 
     async def converged(self, cluster: ClusterClient, prefix: str, policy: Policy) -> Condition:
         """The condition Converged, as of the last `refresh`. Raises EtcdError and KubeError."""
         if self._behind is None:
             # Gateways keep records in etcd. Without any, no API server can be behind one.
-            servers = self.fleet.servers if await read_records(cluster, prefix) else ()
+            servers = (
+                self.api_servers.servers if await read_gateway_records(cluster, prefix) else ()
+            )
             self._behind = [
                 each.address
                 for each in servers
                 if await self._is_behind(each, cluster, prefix, policy)
             ]
-        return converged(self.fleet, policy, self._behind)
+        return converged_condition(self.api_servers, policy, self._behind)
 
     async def _is_behind(
-        self, server: FleetServer, cluster: ClusterClient, prefix: str, policy: Policy
+        self, server: ObservedApiServer, cluster: ClusterClient, prefix: str, policy: Policy
     ) -> bool:
         """Whether a gateway sees this API server read a resource that the API server compresses."""
-        if server.loaded is None or not server.loaded.hash:
+        if server.loaded_policy is None or not server.loaded_policy.hash:
             return False
-        names = sorted(server.loaded.selected)[:_MORE_RESOURCES]
+        names = sorted(server.loaded_policy.selected_resources)[:_MORE_RESOURCES]
         if has_policy(server, policy):
             names += [
                 resource_display_name(*each)

@@ -6,7 +6,7 @@ each object that it writes uncompressed, so etcd grows. One with a missing file 
 A *gateway* is a proxy in front of etcd that compresses values for API servers before Kubernetes 1.38.
 
 The *file* is the compression policy, which FILE_FLAG names. VERSION_FLAG is --min-compatibility-version.
-`fleet` is the running API servers, and `fleet.files` the files that they have loaded. `settings` is what
+`api_servers` is the running API servers, and `api_servers.loaded_policy_hashes` the files that they have loaded. `settings` is what
 kubeadm-config says, and `settings.fault` why that is not known.
 """
 
@@ -27,7 +27,7 @@ from etcdmaint.kube.api_servers.kubeadm_flags import (
     read_kubeadm_settings,
 )
 from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable
-from etcdmaint.rollout.servers.fleet import Fleet
+from etcdmaint.rollout.servers.fleet import ApiServerSet
 
 # From the next release on, the default minimum compatibility version allows compression.
 _NEEDS_VERSION_FLAG: Final = "v1.38."
@@ -37,17 +37,19 @@ _STILL_SET: Final = (
 )
 
 
-async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condition | None:
+async def survives_upgrade(
+    api: KubeApi, api_servers: ApiServerSet, policy: Policy
+) -> Condition | None:
     """Return the condition SurvivesUpgrade. Raises KubeError.
 
     It is None without kubeadm, while the API servers have yet to get their first file or to lose their last,
     and when compression has ended without leaving a flag behind.
     """
-    if policy.compresses != bool(fleet.files):
+    if policy.compresses != bool(api_servers.loaded_policy_hashes):
         return None
     try:
         settings = await read_kubeadm_settings(api)
-        pods = (fleet.pods or await server_pods(api, cached=True)) if settings else ()
+        pods = (api_servers.pods or await server_pods(api, cached=True)) if settings else ()
     except MaybeUnreadable as error:
         return Condition(None, "KubeadmConfigUnknown", str(error))
     except Forbidden as error:
@@ -59,7 +61,7 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
         return Condition(None, "KubeadmConfigUnknown", settings.fault)
     if not policy.compresses and settings.flags.get(FILE_FLAG):
         return Condition(False, "StillInKubeadmConfig", _STILL_SET)
-    if policy.compresses and (missing := _find_missing(settings, fleet)):
+    if policy.compresses and (missing := _find_missing(settings, api_servers)):
         return missing
     # Without an entry, kubeadm connects to etcd directly, which works here.
     flags = (*ETCD_FLAGS, FILE_FLAG, VERSION_FLAG) if policy.compresses else ETCD_FLAGS
@@ -81,10 +83,10 @@ async def downgrade_warnings(api: KubeApi) -> list[str]:
     return list(filter(None, warnings))
 
 
-def _find_missing(settings: KubeadmSettings, fleet: Fleet) -> Condition | None:
+def _find_missing(settings: KubeadmSettings, api_servers: ApiServerSet) -> Condition | None:
     """Return the condition that names the flags or the volume that kubeadm-config lacks, or None."""
     needed = [FILE_FLAG]
-    versions = (str(server.version.get("gitVersion")) for server in fleet.servers)
+    versions = (str(server.version.get("gitVersion")) for server in api_servers.servers)
     if any(version.startswith(_NEEDS_VERSION_FLAG) for version in versions):
         needed.append(VERSION_FLAG)
     missing = [flag for flag in needed if not settings.flags.get(flag)]

@@ -21,12 +21,12 @@ from etcdmaint.kube.api_servers.refused_probe import mentions_refused_probe
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.published_policy import can_compress, read_version
-from etcdmaint.rollout.servers.routes import RouteChecker, read_records
+from etcdmaint.rollout.servers.routes import RouteChecker, read_gateway_records
 
-UNREADABLE: Final = "FramesUnreadable"
+FRAMES_UNREADABLE: Final = "FramesUnreadable"
 
 
-async def old_servers(api: KubeApi, suspects: Collection[str] = ()) -> list[str]:
+async def servers_before_1_38(api: KubeApi, suspects: Collection[str] = ()) -> list[str]:
     """Return the addresses of the API servers that are older than 1.38. Raises KubeError.
 
     With `suspects`, only those are asked, and each counts as old unless it reports a later release. The address
@@ -57,7 +57,7 @@ async def probe_routes(
     checker: RouteChecker, cluster: ClusterClient, names: Sequence[str]
 ) -> dict[str, GatewayRoutes]:
     """Find out how the API servers read each of these resources. Raises EtcdError and KubeError."""
-    if await read_records(cluster, checker.prefix):
+    if await read_gateway_records(cluster, checker.prefix):
         await checker.refresh(cluster, names, compressed=names)
         return checker.routes
     # No gateway runs, so all resources are read directly. One probe suffices, and each would take seconds.
@@ -77,7 +77,7 @@ async def probe_routes(
     return unasked
 
 
-def faults_of(routes: Collection[GatewayRoutes]) -> list[str]:
+def route_faults_to_report(routes: Collection[GatewayRoutes]) -> list[str]:
     """Return the routes' faults, but only the bypasses of a gateway if there are any.
 
     Another fault can advise giving kubeadm the flags of the manifests, of which one is then wrong.
@@ -100,7 +100,7 @@ def readable_condition(
         who = format_list(sorted(set[str]().union(*unable.values())))
         server = f"API server {who}" if who else "the API server"
         message = f"{server} cannot read the compressed {format_list(names)}"
-        return Condition(False, UNREADABLE, message)
+        return Condition(False, FRAMES_UNREADABLE, message)
     for name, each in routes.items():
         # Some API server was seen neither to use a gateway nor to bypass it.
         has_unknown_route = each.through_gateways + len(each.bypassing_addresses) < max(

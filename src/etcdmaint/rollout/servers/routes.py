@@ -36,17 +36,17 @@ from etcdmaint.storage.frames.gateway_keys import stored_resource
 class RouteChecker:
     """Caches the `routes` of the API servers that store below `prefix`, by resource.
 
-    They are checked again after `every` seconds, while one has a fault, and when an API server has started: it
+    They are checked again after `interval_seconds` seconds, while one has a fault, and when an API server has started: it
     may have other flags.
     """
 
-    def __init__(self, api: KubeApi, clock: Clock, prefix: str, every: float) -> None:
+    def __init__(self, api: KubeApi, clock: Clock, prefix: str, interval_seconds: float) -> None:
         self.prefix = prefix
         self.routes: dict[str, GatewayRoutes] = {}
         self.checked_at: datetime | None = None
         self._api = api
         self._clock = clock
-        self._every = every
+        self._every = interval_seconds
         self._due = 0.0
         self._restart_marks = frozenset[str]()
 
@@ -124,18 +124,18 @@ class RouteChecker:
             routes = await check_routes(self._api, group, plural, prefix, probes, known)
         except (InvalidInput, Forbidden) as error:
             return GatewayRoutes(fault=str(error))
-        if routes.is_bypassed and (fault := await reporting_fault(cluster)):
+        if routes.is_bypassed and (fault := await why_gateways_cannot_report(cluster)):
             return replace(routes, fault=fault, is_bypassed=False, bypassing_addresses=())
         return routes
 
 
-async def reporting_fault(cluster: ClusterClient) -> str:
+async def why_gateways_cannot_report(cluster: ClusterClient) -> str:
     """Return why gateways cannot write their records, or "". An uncounted probe then proves nothing."""
     _, alarms = await ask_any_voter(cluster, lambda member: member.alarms())
     return f"gateways cannot report while etcd has the alarm {alarms[0].kind}" if alarms else ""
 
 
-async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:
+async def read_gateway_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:
     """Read the records of the gateways that run for this storage prefix."""
     start = records_prefix(prefix)
     _, answer = await ask_any_voter(cluster, lambda member: member.range(start, prefix_end(start)))
@@ -144,4 +144,4 @@ async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecor
 
 async def count_probes(cluster: ClusterClient, prefix: str, key: str) -> int:
     """Count the requests for a key that all gateways have seen."""
-    return sum(record.probes.get(key, 0) for record in await read_records(cluster, prefix))
+    return sum(record.probes.get(key, 0) for record in await read_gateway_records(cluster, prefix))

@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.rollout.servers.fleet import Fleet
+from etcdmaint.rollout.servers.fleet import ApiServerSet
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of
@@ -168,7 +168,9 @@ def test_the_way_back_succeeds_only_if_it_is_whole_and_verified(operator, denied
 
 def test_the_file_of_one_api_server_is_enough_to_keep_enable_from_replacing_it(operator):
     operator.objects.clear()
-    operator.plane.fleet = Fleet(servers().servers + servers("sha256:by-hand", host="b").servers)
+    operator.plane.fleet = ApiServerSet(
+        servers().servers + servers("sha256:by-hand", host="b").servers
+    )
     assert "no StorageCompressionConfiguration" in refusal(operator, *ENABLE)
 
 
@@ -189,7 +191,9 @@ def test_an_old_crd_that_drops_the_migration_is_not_waited_for(operator):
 @each_command
 @pytest.mark.parametrize("host", ["0.invalid", "z.invalid"], ids=["first", "last"])
 def test_one_old_api_server_among_new_ones_is_enough(operator, command, host):
-    operator.plane.fleet = Fleet(servers().servers + servers(version=V1_37, host=host).servers)
+    operator.plane.fleet = ApiServerSet(
+        servers().servers + servers(version=V1_37, host=host).servers
+    )
     assert f"{host}:6443 runs" in refusal(operator, *command)
 
 
@@ -220,7 +224,7 @@ def test_values_of_one_resource_must_fit_although_those_of_another_shrink(operat
 
 
 def test_the_way_back_asks_every_api_server_for_its_file(operator):
-    operator.plane.fleet = Fleet(servers().servers + servers("sha256:old", host="b").servers)
+    operator.plane.fleet = ApiServerSet(servers().servers + servers("sha256:old", host="b").servers)
     operator.restarts = False
     said = operator.run(*DISABLE)
     assert (said.code, "https://b:6443 works with the policy sha256:old" in said.out) == (15, True)

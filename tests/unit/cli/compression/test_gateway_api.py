@@ -13,11 +13,11 @@ from etcdmaint.kube.client import Unavailable
 from etcdmaint.rollout.servers import fleet
 
 PODS = (known_servers.ApiServerPod("a", {"--storage-compression-config": "file"}),)
-ONE_DOWN = fleet.Fleet((fleet.FleetServer("b"),), "a is down", PODS)
+ONE_DOWN = fleet.ApiServerSet((fleet.ObservedApiServer("b"),), "a is down", PODS)
 
 
 async def check(monkeypatch, servers, pods):
-    monkeypatch.setattr(fleet, "read_fleet", AsyncMock(side_effect=[servers]))
+    monkeypatch.setattr(fleet, "read_api_servers", AsyncMock(side_effect=[servers]))
     monkeypatch.setattr(known_servers, "server_pods", AsyncMock(side_effect=[pods]))
     await refuse_after_the_move(SimpleNamespace(api=nullcontext), "enable pods")
 

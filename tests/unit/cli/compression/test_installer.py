@@ -13,7 +13,7 @@ from etcdmaint.compression.frame import encode
 from etcdmaint.compression.policy import file_hash
 from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG
 from etcdmaint.host.compression_install import Installation, lock_out_other_installs
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import ApiServerSet, LoadedPolicy, ObservedApiServer
 from tests.unit.cli.fake_host import ADDRESS, COMMAND, MANIFEST, Host
 from tests.unit.cli.fake_plane import key_of
 from tests.unit.compression.objects import protobuf
@@ -27,7 +27,7 @@ def host(etcdmaint, monkeypatch, tmp_path):
 
 def test_the_files_are_saved_and_written_once(host, tmp_path):
     assert host.install("--yes").code == 0
-    assert (host.file.read_bytes(), host.server.loaded.hash) == (FILE, file_hash(FILE))
+    assert (host.file.read_bytes(), host.server.loaded_policy.hash) == (FILE, file_hash(FILE))
     assert [copy.read_text() for copy in tmp_path.glob("etcdmaint-backup/*/*")] == [MANIFEST]
     assert "has loaded this policy already" in host.install().out
     assert (host.questions, bool(host.holder)) == (0, False)
@@ -38,7 +38,7 @@ def test_the_files_are_saved_and_written_once(host, tmp_path):
     [
         lambda host: host.file.unlink(),
         lambda host: host.path.write_text(MANIFEST),
-        lambda host: host.change("server", loaded=LoadedPolicy()),
+        lambda host: host.change("server", loaded_policy=LoadedPolicy()),
     ],
 )
 def test_an_installation_that_is_partly_undone_is_made_again(host, scene):
@@ -82,7 +82,7 @@ def test_nothing_is_written_without_consent(host, flags):
 AT_ANY_TIME = {
     "an unknown release": lambda host: host.change("other", version={"gitVersion": "?"}),
     "is not ready": lambda host: host.change(
-        "other", version={}, loaded=None, fault="is not ready"
+        "other", version={}, loaded_policy=None, fault="is not ready"
     ),
     "needs Kubernetes 1.38": lambda host: host.change("other", version={"gitVersion": "v1.37.0"}),
     "is not one of this cluster's": lambda host: host.change("server", address="192.0.2.3:6443"),
@@ -144,7 +144,12 @@ def test_encrypted_frames_may_grow_unless_this_file_has_written_them(
 ):
     for name in range(20):
         host.create(f"{resource.partition('.')[0]}/shop/{name}", size=500, encrypted=True)
-    host.change("other", loaded=LoadedPolicy(file_hash(loaded), framed=frozenset({resource})))
+    host.change(
+        "other",
+        loaded_policy=LoadedPolicy(
+            file_hash(loaded), resources_seen_compressed=frozenset({resource})
+        ),
+    )
     host.etcd.fill(0.9)
     assert ("--accept-growth" in host.install().err, host.is_untouched()) == (is_refused,) * 2
 
@@ -163,10 +168,13 @@ def test_the_manifest_of_another_program_is_refused(host):
 @pytest.mark.parametrize(
     "answer",
     [
-        pytest.param(FleetServer(ADDRESS, fault="is not ready"), id="stays down"),
-        pytest.param(FleetServer(ADDRESS, loaded=LoadedPolicy("other", "1")), id="another file"),
+        pytest.param(ObservedApiServer(ADDRESS, fault="is not ready"), id="stays down"),
         pytest.param(
-            FleetServer(ADDRESS, loaded=LoadedPolicy(file_hash(FILE), "0")), id="no restart"
+            ObservedApiServer(ADDRESS, loaded_policy=LoadedPolicy("other", "1")), id="another file"
+        ),
+        pytest.param(
+            ObservedApiServer(ADDRESS, loaded_policy=LoadedPolicy(file_hash(FILE), "0")),
+            id="no restart",
         ),
     ],
 )
@@ -183,7 +191,7 @@ def test_a_failed_restart_puts_the_old_files_back(host, tmp_path, answer):
 
 
 def test_an_interruption_puts_the_old_manifest_back(host):
-    host.broken = FleetServer(ADDRESS, fault="is not ready")
+    host.broken = ObservedApiServer(ADDRESS, fault="is not ready")
     host.while_asking = lambda: host.loop.call_later(2, asyncio.current_task().cancel)
     said = host.install()
     assert (said.code, "the old manifest is back" in said.err) == (130, True)
@@ -204,13 +212,13 @@ def test_the_lease_is_held_until_the_api_server_is_listed_again(host):
     holders = []
 
     def missing(name):
-        host.fleet = Fleet(missing=name)
+        host.fleet = ApiServerSet(incomplete_reason=name)
         holders.append(host.holder)
 
     def restart_slowly():
-        host.broken = FleetServer(ADDRESS, fault="is not ready")
+        host.broken = ObservedApiServer(ADDRESS, fault="is not ready")
         host.loop.call_later(0.5, missing, "a")
-        host.loop.call_later(1.5, lambda: host.change("server", loaded=ready, fault=""))
+        host.loop.call_later(1.5, lambda: host.change("server", loaded_policy=ready, fault=""))
         host.loop.call_later(20, missing, "")
 
     ready, host.while_asking = LoadedPolicy(file_hash(FILE), "1"), restart_slowly

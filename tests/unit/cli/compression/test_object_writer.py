@@ -26,7 +26,7 @@ async def migrate(monkeypatch, generation, *, accept_changes=False, fault=None, 
     definition = generation and CrdVersions.from_crd({"metadata": {"generation": generation}})
     answer = None, SimpleNamespace(kvs=[stored])
     run = AsyncMock(side_effect=fault)
-    monkeypatch.setattr(object_writer, "read_definition", AsyncMock(return_value=definition))
+    monkeypatch.setattr(object_writer, "read_crd", AsyncMock(return_value=definition))
     monkeypatch.setattr(object_writer, "ask_any_voter", AsyncMock(return_value=answer))
     monkeypatch.setattr(object_writer.CheckedWrite, "run", run)
     writer = object_writer.ObjectWriter(
@@ -90,7 +90,7 @@ async def test_an_object_that_may_have_a_newer_revision_is_told_from_a_refused_o
     monkeypatch, definition, fault, newer, changed
 ):
     answer = None, SimpleNamespace(kvs=[entry(KEY, JSON, revision=1 + newer)])
-    monkeypatch.setattr(object_writer, "read_definition", AsyncMock(return_value=definition))
+    monkeypatch.setattr(object_writer, "read_crd", AsyncMock(return_value=definition))
     monkeypatch.setattr(object_writer, "ask_any_voter", AsyncMock(return_value=answer))
     monkeypatch.setattr(object_writer.CheckedWrite, "run", AsyncMock(side_effect=fault))
     monkeypatch.setattr("etcdmaint.rollout.migration.by_api._RETRY_FOR", 0)

@@ -9,7 +9,7 @@ from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.kube.api_servers.known_servers import ApiServerPod
-from etcdmaint.rollout.servers.fleet import Fleet
+from etcdmaint.rollout.servers.fleet import ApiServerSet
 from tests.unit.cli.compressed_pods import (
     BARE,
     FRAME,
@@ -276,7 +276,7 @@ def test_gateways_stay_if_compression_goes_on_meanwhile(plane, etcd, change, cod
 @pytest.mark.parametrize("verb", ["enable", "disable"])
 def test_gateway_commands_refuse_once_an_api_server_has_a_file(plane, etcd, verb, is_up):
     pods = ApiServerPod("a", {}), ApiServerPod("b", {"--storage-compression-config": "file"})
-    up = Fleet(servers().servers + servers("sha256:a", host="b").servers)
+    up = ApiServerSet(servers().servers + servers("sha256:a", host="b").servers)
     plane.fleet = up if is_up else replace(servers(missing="b"), pods=pods)
     said = plane.run("gateway", verb, "configmaps")
     assert f"use `etcdmaint compression {verb} configmaps`" in said.err

@@ -18,7 +18,7 @@ from etcdmaint.errors import KubeError
 from etcdmaint.kube.auth import access
 from etcdmaint.rollout.servers import api_server
 from etcdmaint.rollout.servers.api_server import ListExpired
-from etcdmaint.rollout.verification import ApiServer
+from etcdmaint.rollout.verification import ApiServerFacts
 from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.commandline import CommandLine
 from tests.unit.compression import objects
@@ -48,13 +48,13 @@ class Server:
     async def cluster_uid(self) -> str:
         return "u"
 
-    async def facts(self) -> ApiServer:
-        return ApiServer(self.url, "v1.37.2", "", self.process)
+    async def read_release_and_policy(self) -> ApiServerFacts:
+        return ApiServerFacts(self.url, "v1.37.2", "", self.process)
 
-    async def known_servers(self) -> int:
+    async def count_api_servers(self) -> int:
         return 1 if self.process == "1" else 2
 
-    async def warnings(self, *, of_all):
+    async def warnings(self, *, for_all_resources):
         return []
 
     async def count(self, _group: str, resource: str, revision: int) -> int:
@@ -198,8 +198,12 @@ def test_the_etcd_of_another_cluster_proves_nothing(etcd, verified, monkeypatch)
 
 @pytest.mark.parametrize(("has_objects", "code"), [(True, 15), (False, 0)])
 def test_frames_may_be_left_in_a_second_etcd(etcd, verified, monkeypatch, has_objects, code):
-    facts = ApiServer("a", "v1.38.0", "", framed=frozenset({"events"}))
-    monkeypatch.setattr(Server, "facts", AsyncMock(return_value=facts))
+    read_release_and_policy = ApiServerFacts(
+        "a", "v1.38.0", "", resources_seen_compressed=frozenset({"events"})
+    )
+    monkeypatch.setattr(
+        Server, "read_release_and_policy", AsyncMock(return_value=read_release_and_policy)
+    )
     monkeypatch.setattr(Server, "has_objects", AsyncMock(return_value=has_objects), raising=False)
     assert (verified()[0], verified("--resource=pods")[0]) == (code, 0)
 

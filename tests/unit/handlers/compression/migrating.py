@@ -8,7 +8,7 @@ from etcdmaint.api.names import Resource
 from etcdmaint.handlers.compression.rollout import RolloutCache
 from etcdmaint.rollout.migration import by_api as migrations
 from etcdmaint.rollout.migration.by_api import MIGRATIONS
-from etcdmaint.rollout.reconcile.observation import child_name
+from etcdmaint.rollout.reconcile.observation import migration_child_name
 from tests.unit.handlers.compression.world import V1_38, Api
 from tests.unit.rollout.states import APPLIED
 from tests.unit.storage.fake_etcd import FakeEtcd
@@ -59,8 +59,8 @@ class Scene(MigrationsApi):
 
     def start(self, *resources):
         for each in resources:
-            name = child_name(APPLIED.obj, STATUS, each)
-            self.migrations[name] = migrations.migration(name, "", each)
+            name = migration_child_name(APPLIED.obj, STATUS, each)
+            self.migrations[name] = migrations.migration_manifest(name, "", each)
 
     @property
     def running(self):

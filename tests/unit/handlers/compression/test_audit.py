@@ -23,7 +23,7 @@ from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.compression.audit import count_stored, summarize
-from etcdmaint.rollout.reconcile.report import audited, damaged
+from etcdmaint.rollout.reconcile.report import audited_condition, damaged_condition
 from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.scan import ScanProgress
@@ -123,7 +123,7 @@ def test_no_key_and_no_name_of_an_object_is_told() -> None:
     audit = counted(
         {"secrets/ns/hunter2-password": FRAME[:-1], **of("secrets", 3), "secrets/ns/x": b"rubbish"}
     )
-    told = json.dumps(audit.to_wire()) + damaged(audit).message
+    told = json.dumps(audit.to_wire()) + damaged_condition(audit).message
     assert "hunter2" not in told
     assert "ns/" not in told
     assert audit.damaged == 2
@@ -199,17 +199,17 @@ def test_hostile_keys_and_values_make_a_status_that_can_be_written() -> None:
     ],
 )
 def test_damage_is_a_condition(values: dict[str, bytes], status: bool, reason: str) -> None:
-    verdict = damaged(counted(values))
+    verdict = damaged_condition(counted(values))
     assert (verdict.status, verdict.reason) == (status, reason)
-    assert damaged(None).status is None
+    assert damaged_condition(None).status is None
 
 
 def test_frames_of_a_newer_release_ask_for_an_upgrade_and_not_for_a_restore() -> None:
     audit = counted({**of("pods", 3), **of("configmaps", 2, NEWER)})
-    assert (audit.damaged, damaged(audit).status) == (0, False)
+    assert (audit.damaged, damaged_condition(audit).status) == (0, False)
     ref = {"name": "etcd", "kind": "EtcdConnection"}
     spec = StorageCompressionConfiguration.parse(stored(policy(PODS, clusterRef=ref))).spec
-    verdict = audited(spec, audit, None, "")
+    verdict = audited_condition(spec, audit, None, "")
     assert (verdict.status, verdict.reason) == (False, "NewerFormat")
     assert "2 of 5 values" in verdict.message
 
@@ -218,7 +218,7 @@ def test_damage_names_resources_and_how_many() -> None:
     values: dict[str, bytes] = {}
     for index in range(7):
         values |= of(f"g{index}.example/things", 7 - index, FRAME[:-1])
-    message = damaged(counted(values)).message
+    message = damaged_condition(counted(values)).message
     assert "28 of 28 values" in message
     assert "things.g0.example 7, things.g1.example 6" in message
     assert "and 2 more" in message
@@ -253,7 +253,7 @@ def test_an_audit_is_told_with_what_it_is_worth(
     parsed = StorageCompressionConfiguration.parse(stored(policy(PODS, **{**ref, **spec}))).spec
     revisions = given.get("audit", (7,))
     audit = counted(of("pods", 5), revisions) if revisions else None
-    found = audited(parsed, audit, given.get("failure"), given.get("unproven", ""))
+    found = audited_condition(parsed, audit, given.get("failure"), given.get("unproven", ""))
     assert (found.status, found.reason) == (status, reason)
     assert words in found.message
 

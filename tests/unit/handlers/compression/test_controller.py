@@ -15,7 +15,7 @@ from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, MemberUnreachable
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
-from etcdmaint.rollout.servers.fleet import FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import LoadedPolicy, ObservedApiServer
 from tests.unit.api.compression_cases import KEP_SAMPLE, entry
 from tests.unit.handlers.compression.world import (
     AUDITED,
@@ -382,7 +382,7 @@ async def test_the_count_of_another_etcd_is_not_said_of_this_one(world: World) -
 
 async def test_one_older_api_server_behind_the_load_balancer_keeps_the_file_back(world):
     world.api.version = V1_38
-    world.other_servers.append(FleetServer("b:6443", V1_37, LoadedPolicy()))
+    world.other_servers.append(ObservedApiServer("b:6443", V1_37, LoadedPolicy()))
     world.put(spec=DEFLATE)
     await world.until(lambda: world.said("Published") == ("False", "MinCompatibilityTooLow"))
     assert world.maps == {}

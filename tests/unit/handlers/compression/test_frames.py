@@ -12,8 +12,8 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
-from etcdmaint.rollout.servers.fleet import Fleet
-from etcdmaint.rollout.servers.readers import old_servers, readable_condition
+from etcdmaint.rollout.servers.fleet import ApiServerSet
+from etcdmaint.rollout.servers.readers import readable_condition, servers_before_1_38
 from etcdmaint.storage.frames.gateway_keys import read_keys
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_servers import FakeServer, objects_of, servers
@@ -34,7 +34,7 @@ class Cluster(Scene):
             servers(version=each, host=host).servers[0]
             for host, each in zip("ab", versions, strict=True)
         )
-        self.fleet, self.deps.namespaces = Fleet(tuple(found), missing), ()
+        self.fleet, self.deps.namespaces = ApiServerSet(tuple(found), missing), ()
         self.configurations = CompressionController(
             self.deps, CompressionIntervals(), migration_object="", control_plane_namespaces=()
         )
@@ -130,7 +130,7 @@ async def test_the_policy_stays_while_any_object_may_have_written_it(
     ("versions", "old"), [((V1_38, V1_37), "b"), ((V1_37, V1_38), "a"), ((V1_37, V1_37), "ab")]
 )
 async def test_every_old_api_server_is_found(versions, old):
-    assert await old_servers(Cluster(versions)) == [f"{host}:6443" for host in old]
+    assert await servers_before_1_38(Cluster(versions)) == [f"{host}:6443" for host in old]
 
 
 @pytest.mark.parametrize("name", ["configmaps", "pods"])

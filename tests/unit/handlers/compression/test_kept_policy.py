@@ -51,8 +51,8 @@ class Gateways(Scene):
         monkeypatch.setattr(routes, "known_servers", AsyncMock(return_value=known))
         monkeypatch.setattr(routes, "read_kubeadm_settings", AsyncMock(return_value=None))
         monkeypatch.setattr(routes, "check_routes", AsyncMock(return_value=PROVEN))
-        monkeypatch.setattr(frames, "unproven_reason", AsyncMock(return_value=""))
-        monkeypatch.setattr(frames, "old_servers", AsyncMock(return_value=["b"]))
+        monkeypatch.setattr(frames, "why_not_proven_own_etcd", AsyncMock(return_value=""))
+        monkeypatch.setattr(frames, "servers_before_1_38", AsyncMock(return_value=["b"]))
 
     @property
     def policy(self):
@@ -127,7 +127,7 @@ async def test_a_paused_policy_ends_when_api_servers_compress_by_themselves(
 ):
     scene.version = V1_38
     fleet = servers("sha256:a") if has_file else servers()
-    monkeypatch.setattr(frames, "read_fleet", AsyncMock(return_value=fleet))
+    monkeypatch.setattr(frames, "read_api_servers", AsyncMock(return_value=fleet))
     for _ in range(2):
         await scene.faults_without_object(BYPASSED)
     assert (scene.policy is None) is has_file

@@ -29,8 +29,8 @@ def row(name, now, then, values=10):
     """A resource of so many MiB before and after."""
     plan = ResourcePlan(name, None, values=values, stale=values, may_grow=then > now)
     for _ in range(values):
-        plan.now.add(int(now * MIB / values))
-        plan.then.add(int(then * MIB / values))
+        plan.pages_before.add(int(now * MIB / values))
+        plan.pages_after.add(int(then * MIB / values))
     return plan
 
 
@@ -62,7 +62,7 @@ class Migrating(World):
 
     async def _fleet(self, *_):
         loaded = fleet.LoadedPolicy(read_policy(an_object(SPEC)).hash)
-        return fleet.Fleet((fleet.FleetServer("a:6443", V1_38, loaded),))
+        return fleet.ApiServerSet((fleet.ObservedApiServer("a:6443", V1_38, loaded),))
 
     async def begin(self, *rows):
         self.rows = {each.name: each for each in rows}
@@ -166,8 +166,8 @@ async def test_a_pause_deletes_them_all(world):
 async def test_a_frame_that_kubernetes_skips_is_reported_until_it_is_gone(world, monkeypatch):
     """No wildcard selects Secrets, so this is their way back."""
     secrets = row("secrets", 1, 2)
-    secrets.stale_frame = b"/registry/secrets/gone/a"
-    left = [objects.entry(secrets.stale_frame, encode(b"a"))]
+    secrets.stale_frame_key = b"/registry/secrets/gone/a"
+    left = [objects.entry(secrets.stale_frame_key, encode(b"a"))]
 
     async def read_key(*_):
         return None, SimpleNamespace(kvs=left)

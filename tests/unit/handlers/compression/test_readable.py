@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.handlers.compression import controller, readable
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
-from etcdmaint.rollout.servers.fleet import FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import LoadedPolicy, ObservedApiServer
 from etcdmaint.storage.frames.gateway_keys import read_keys
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER
 from tests.unit.handlers.compression.gateways import Policies
@@ -39,7 +39,9 @@ async def world(monkeypatch, etcd):
     monkeypatch.setattr(controller, "read_keys", read_keys)
     monkeypatch.setattr(controller, "GatewayPublisher", lambda *_: policies)
     monkeypatch.setattr(readable, "probe_routes", AsyncMock(return_value={"configmaps": DIRECT}))
-    monkeypatch.setattr(readable, "old_servers", AsyncMock(return_value=DIRECT.bypassing_addresses))
+    monkeypatch.setattr(
+        readable, "servers_before_1_38", AsyncMock(return_value=DIRECT.bypassing_addresses)
+    )
     async with world.running():
         yield world
 
@@ -50,7 +52,10 @@ def was_searched(etcd):
 
 @pytest.mark.parametrize("asked", [V1_37, V1_38], ids=["all are old", "only another is old"])
 async def test_one_old_api_server_is_reported_until_the_frames_are_gone(world, etcd, asked):
-    world.api.version, world.other_servers = asked, [FleetServer("b:6443", V1_37, LoadedPolicy())]
+    world.api.version, world.other_servers = (
+        asked,
+        [ObservedApiServer("b:6443", V1_37, LoadedPolicy())],
+    )
     world.put(spec=AUDITED)
     await world.until(lambda: world.said("Readable") == UNREADABLE)
     etcd.write(KEY, BARE)

@@ -50,7 +50,7 @@ async def test_a_refused_config_map_is_named_with_the_value_that_grants_it(
 async def test_frames_do_not_count_as_readable_while_their_probe_is_refused(monkeypatch, gateways):
     servers = ApiServers({"a": itertools.repeat(True)})
     servers.may_get = False
-    monkeypatch.setattr(readers, "read_records", AsyncMock(return_value=gateways))
+    monkeypatch.setattr(readers, "read_gateway_records", AsyncMock(return_value=gateways))
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
     found = await readers.probe_routes(checker, Mock(), ["configmaps"])
@@ -70,9 +70,9 @@ async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(
 
     monkeypatch.setattr(One, "get", refusing)
     monkeypatch.setattr("etcdmaint.kube.api_servers.gateway_routes._COUNT_TIMEOUT_SECONDS", 0.05)
-    monkeypatch.setattr(readers, "read_records", AsyncMock(return_value=[]))
+    monkeypatch.setattr(readers, "read_gateway_records", AsyncMock(return_value=[]))
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
-    monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value=""))
+    monkeypatch.setattr(routes, "why_gateways_cannot_report", AsyncMock(return_value=""))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
     found = await readers.probe_routes(checker, Mock(), ["widgets.example.com", "configmaps"])
     assert readers.readable_condition(found, old=["a:6443"]).status is False
@@ -85,9 +85,9 @@ async def test_under_an_alarm_only_the_first_resource_is_probed(monkeypatch, hos
     servers = ApiServers({"a": itertools.repeat(False)}, hosts, hosts)
     count = AsyncMock(return_value=0)
     monkeypatch.setattr("etcdmaint.kube.api_servers.gateway_routes._COUNT_TIMEOUT_SECONDS", 0.05)
-    monkeypatch.setattr(readers, "read_records", AsyncMock(return_value=[]))
+    monkeypatch.setattr(readers, "read_gateway_records", AsyncMock(return_value=[]))
     monkeypatch.setattr(routes, "count_probes", count)
-    monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value="NOSPACE"))
+    monkeypatch.setattr(routes, "why_gateways_cannot_report", AsyncMock(return_value="NOSPACE"))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
     found = await readers.probe_routes(checker, Mock(), ["configmaps", "widgets.example.com"])
     assert [each.fault for each in found.values()] == ["NOSPACE", "NOSPACE"]

@@ -23,7 +23,7 @@ from etcdmaint.kube.client import Conflict
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from etcdmaint.kube.targets.resolver import ClusterResolver
 from etcdmaint.rollout.servers import fleet as compression_fleet
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.servers.fleet import ApiServerSet, LoadedPolicy, ObservedApiServer
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from tests.unit.api.compression_cases import entry
 from tests.unit.clock import FakeClock
@@ -103,14 +103,14 @@ class World:
         self.outcome: asyncio.Future[AuditStatus] = asyncio.get_running_loop().create_future()
         # The virtual clock does not wait for a thread.
         monkeypatch.setattr(asyncio, "to_thread", _at_once)
-        monkeypatch.setattr(compression, "unproven_reason", self._unproven)
+        monkeypatch.setattr(compression, "why_not_proven_own_etcd", self._unproven)
         monkeypatch.setattr(compression, "count_stored", self._count)
         monkeypatch.setattr(Dependencies, "dial", self._dial)
-        monkeypatch.setattr(compression_fleet, "read_fleet", self._fleet)
-        monkeypatch.setattr(compression_fleet, "read_records", self._no_gateways)
+        monkeypatch.setattr(compression_fleet, "read_api_servers", self._fleet)
+        monkeypatch.setattr(compression_fleet, "read_gateway_records", self._no_gateways)
         monkeypatch.setattr(compression, "read_keys", self._keys)
         self.rewritten, self.revision = 0, 1000
-        self.other_servers: list[FleetServer] = []
+        self.other_servers: list[ObservedApiServer] = []
         surroundings: Any = self
         self.controller = CompressionController(
             Dependencies(
@@ -154,8 +154,10 @@ class World:
         self.connections.append(Connection(self.ids[target.seeds[0].host]))
         return self.connections[-1]
 
-    async def _fleet(self, *_: Any) -> Fleet:
-        return Fleet((FleetServer("a:6443", self.api.version, LoadedPolicy()), *self.other_servers))
+    async def _fleet(self, *_: Any) -> ApiServerSet:
+        return ApiServerSet(
+            (ObservedApiServer("a:6443", self.api.version, LoadedPolicy()), *self.other_servers)
+        )
 
     async def _no_gateways(self, *_: Any) -> list[Any]:
         return []

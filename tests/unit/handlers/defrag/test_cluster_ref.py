@@ -10,7 +10,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.vocabulary import RunPhase
-from etcdmaint.chart.other_objects import active_objects
+from etcdmaint.chart.other_objects import describe_other_active_objects
 from etcdmaint.defrag.record import RunState
 from etcdmaint.errors import StopRequested
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
@@ -90,5 +90,7 @@ async def test_the_check_before_a_trial_sees_the_same_cluster(kind, resource, sp
     obj = asked("EtcdCluster")
     api.put(resource, obj | {"kind": resource.kind, "spec": obj["spec"] | spec})
     header = {"kind": "EtcdConnection", "metadata": {"namespace": "ns", "name": "etcd"}}
-    change = SimpleNamespace(wanted=SimpleNamespace(header=header), result={})
-    assert len(await active_objects(api, None, [change], ())) == (kind == "EtcdConnection")
+    change = SimpleNamespace(managed=SimpleNamespace(header=header), resulting_fields={})
+    assert len(await describe_other_active_objects(api, None, [change], ())) == (
+        kind == "EtcdConnection"
+    )

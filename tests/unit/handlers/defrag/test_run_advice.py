@@ -17,7 +17,7 @@ from etcdmaint.handlers.runtime.run_status import read_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.health.leadership.lease_sample import LeaseSampler
 from etcdmaint.health.leadership.leases import Lease, LeaseSample
-from etcdmaint.rollout.migration.by_api import defragmentation
+from etcdmaint.rollout.migration.by_api import defrag_manifest
 from tests.unit.defrag.pretended import Process, World, timeless
 from tests.unit.handlers.defrag.environments import Api, asked, environment
 
@@ -25,7 +25,7 @@ MIB = 1 << 20
 POLICY = {"kind": "EtcdDefragPolicy", "name": "nightly", "uid": "uid-nightly", "controller": True}
 BY_HAND = asked()
 OF_POLICY = asked(metadata={"ownerReferences": [POLICY]})
-OF_MIGRATION = defragmentation(BY_HAND["metadata"], BY_HAND["spec"]["clusterRef"])
+OF_MIGRATION = defrag_manifest(BY_HAND["metadata"], BY_HAND["spec"]["clusterRef"])
 WITH_LIMIT = asked(spec=BY_HAND["spec"] | {"maxTurn": "1s"})
 OBJECTS_TO_CHANGE = [
     (BY_HAND, "a new EtcdDefrag"),

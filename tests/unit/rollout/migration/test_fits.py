@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.health.room.fit import QuotaUsage
-from etcdmaint.rollout.migration.room import fits
+from etcdmaint.rollout.migration.room import fits_condition
 
 
 @pytest.mark.parametrize(
@@ -22,9 +22,9 @@ from etcdmaint.rollout.migration.room import fits
 )
 def test_only_growth_needs_room(in_use, file, known, unknown, status, words):
     rows = [
-        SimpleNamespace(name="pods", growth=known, growth_unknown=False),
-        SimpleNamespace(name="secrets", growth=unknown, growth_unknown=True),
+        SimpleNamespace(name="pods", growth_bytes=known, growth_unknown=False),
+        SimpleNamespace(name="secrets", growth_bytes=unknown, growth_unknown=True),
     ]
-    condition = fits(rows, QuotaUsage(in_use, 100, 100 - file))
+    condition = fits_condition(rows, QuotaUsage(in_use, 100, 100 - file))
     assert condition.status is status
     assert words in condition.message

@@ -2,17 +2,20 @@
 
 from etcdmaint.api.compression import AuditStatus, ResourceCount
 from etcdmaint.rollout.published_policy import read_version
-from etcdmaint.rollout.reconcile.actions import Action
-from etcdmaint.rollout.servers.fleet import converged
+from etcdmaint.rollout.reconcile.actions import RolloutAction
+from etcdmaint.rollout.servers.fleet import converged_condition
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from tests.unit.kube.fakes import EPOCH
 from tests.unit.rollout.policies import V1_37
-from tests.unit.rollout.states import FILE, NEW, fleet, then, with_spec
+from tests.unit.rollout.states import FILE, NEW, api_servers, then, with_spec
 
 
 def servers(*versions):
-    facts = {"fleet": fleet(*versions), "converged": converged(fleet(*versions), FILE.policy)}
-    return SETTLED | facts | {"server": read_version(versions[0])}
+    facts = {
+        "api_servers": api_servers(*versions),
+        "converged": converged_condition(api_servers(*versions), FILE.policy),
+    }
+    return SETTLED | facts | {"api_server_release": read_version(versions[0])}
 
 
 def audit(revision=9, **fields):
@@ -33,6 +36,14 @@ def encrypted(*names):
     return audit(resources=tuple(ResourceCount(resource=n, forms={"encrypted": 1}) for n in names))
 
 
-SETTLED = then(NEW, Action.PUBLISH_FILE, Action.CORRECT_FILE, Action.WRITE_GATEWAY_POLICY) | keys()
+SETTLED = (
+    then(
+        NEW,
+        RolloutAction.PUBLISH_FILE,
+        RolloutAction.CORRECT_FILE,
+        RolloutAction.WRITE_GATEWAY_POLICY,
+    )
+    | keys()
+)
 OLD = servers(V1_37)
 EMPTIED = OLD | with_spec(resources=[]) | {"converged": NEW["converged"]}

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from etcdmaint.api.compression import ResourceCount, StorageCompressionStatus
-from etcdmaint.rollout.reconcile.actions import Action
+from etcdmaint.rollout.reconcile.actions import RolloutAction
 from etcdmaint.rollout.reconcile.decision import decide
 from tests.unit.rollout.reconcile.audits import SETTLED, audit
 from tests.unit.rollout.states import APPLIED, at, then, with_spec
@@ -12,16 +12,16 @@ BACK = with_spec(resources=[])
 
 
 def decided(facts):
-    return decide(replace(APPLIED, **then(facts, Action.PUBLISH_FILE)))
+    return decide(replace(APPLIED, **then(facts, RolloutAction.PUBLISH_FILE)))
 
 
 def back_at(phase, reason="", **fields):
-    status = at(phase, reason, **fields)["stored"].migration
-    return BACK | stored(status.model_copy(update={"hash": BACK["file"].policy.hash}))
+    status = at(phase, reason, **fields)["status_at_start"].migration
+    return BACK | stored(status.model_copy(update={"hash": BACK["policy_file"].policy.hash}))
 
 
 def stored(migration):
-    return {"stored": StorageCompressionStatus(migration=migration)}
+    return {"status_at_start": StorageCompressionStatus(migration=migration)}
 
 
 def with_frame(name, revision=30):

@@ -10,10 +10,15 @@ from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.api_servers.refused_probe import refused_probe_message
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.rollout.published_policy import read_version
-from etcdmaint.rollout.reconcile.actions import Action
+from etcdmaint.rollout.reconcile.actions import RolloutAction
 from etcdmaint.rollout.reconcile.decision import decide
 from etcdmaint.rollout.reconcile.observation import EtcdIdentity
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy, converged
+from etcdmaint.rollout.servers.fleet import (
+    ApiServerSet,
+    LoadedPolicy,
+    ObservedApiServer,
+    converged_condition,
+)
 from tests.unit.api.compression_cases import entry
 from tests.unit.handlers.compression.world import V1_38
 from tests.unit.rollout.policies import V1_37
@@ -57,12 +62,15 @@ def gateways(reason="Converged", compressed=("pods",), verified=("pods",), throu
 
 DENIED = {"config_map_error": Forbidden("exceeded quota")}
 NO_RIGHTS = DENIED | {"lacks_rights": True}
-UNLISTED = {"fleet": Fleet(missing="no"), "converged": Condition(None, "ApiServerUnknown", "no")}
-PLAIN = OLD | with_spec(migration={}) | {"fleet": None}
+UNLISTED = {
+    "api_servers": ApiServerSet(incomplete_reason="no"),
+    "converged": Condition(None, "ApiServerUnknown", "no"),
+}
+PLAIN = OLD | with_spec(migration={}) | {"api_servers": None}
 LEFT, NONE_LEFT = audit(uncompressed=("pods",)), audit(uncompressed=())
 NOT_FOUND = {
     "etcd": EtcdIdentity(fault=ClusterNotFound("no")),
-    "server": Condition(None, "ClusterNotFound", ""),
+    "api_server_release": Condition(None, "ClusterNotFound", ""),
 }
 FEATURE = "features.storageCompression=true"
 
@@ -72,7 +80,7 @@ ROWS = {
     "those on 1.38": (SETTLED | UNLISTED | NO_RIGHTS, "Forbidden", FEATURE),
     "those with gateways": (gateways("NoGateway") | NO_RIGHTS, "Forbidden", FEATURE),
     "a quota denies the ConfigMap": (PLAIN | DENIED, "Forbidden", "exceeded quota"),
-    "single namespaces": (SETTLED | UNLISTED | {"namespaced": True}, "ApiServerUnknown", "watchNamespaces"),
+    "single namespaces": (SETTLED | UNLISTED | {"watches_single_namespaces": True}, "ApiServerUnknown", "watchNamespaces"),
     "no such connection": (PLAIN | NOT_FOUND, "ClusterNotFound", "in kube-system"),
     "before 1.38": (PLAIN, "MinCompatibilityTooLow", "gateway enable configmaps`"),
     "with a migration": (OLD, "NotLoaded", "gateway enable configmaps`"),
@@ -111,7 +119,7 @@ def test_ready_names_a_step_that_works_on_this_cluster(facts, reason, step):
     ready = decision.report.conditions["Ready"]
     assert (decision.action, ready.reason) == (None, reason)
     assert step in ready.message if step else "`" not in ready.message
-    if facts.get("server") == OLD["server"]:
+    if facts.get("api_server_release") == OLD["api_server_release"]:
         assert "etcdmaint compression" not in repr(decision.report)
 
 
@@ -138,28 +146,30 @@ def test_a_probe_that_finds_a_host_down_is_not_taken_for_a_missing_right():
 def test_what_was_complete_for_gateways_is_planned_when_api_servers_take_over():
     stored = decide(replace(APPLIED, **gateways() | NONE_LEFT)).report.status
     assert stored.migration.phase == "Complete"
-    assert decide(replace(APPLIED, **NEW, stored=stored)).action is Action.CONFIRM
+    assert decide(replace(APPLIED, **NEW, status_at_start=stored)).action is RolloutAction.CONFIRM
 
 
 def test_the_way_back_leads_through_api_servers_that_have_taken_over_from_gateways():
     """A manifest may keep spec.gateway, which only `compression enable` removes."""
-    facts = gateways(compressed=(), verified=(), resources=[]) | {"server": read_version(V1_38)}
-    policy = facts["file"].policy
+    facts = gateways(compressed=(), verified=(), resources=[]) | {
+        "api_server_release": read_version(V1_38)
+    }
+    policy = facts["policy_file"].policy
 
     def with_file(file_hash, **more):
-        loaded = Fleet((FleetServer("a:6443", V1_38, LoadedPolicy(file_hash)),))
-        seen = facts | {"fleet": loaded, "converged": converged(loaded, policy)}
+        loaded = ApiServerSet((ObservedApiServer("a:6443", V1_38, LoadedPolicy(file_hash)),))
+        seen = facts | {"api_servers": loaded, "converged": converged_condition(loaded, policy)}
         return decide(replace(APPLIED, **seen | more))
 
     ready = with_file(FILE.hash).report.conditions["Ready"]
     assert (ready.status, "compression install" in ready.message) == (False, True)
     # `install` has removed the file, and the frames are still there.
-    assert with_file("", **at("Waiting", compressed=("pods",))).action is Action.CONFIRM
+    assert with_file("", **at("Waiting", compressed=("pods",))).action is RolloutAction.CONFIRM
     assert with_file("", **audit()).report.conditions["Migrated"].status
 
 
 HALFWAY = at("Migrating", migrated_revision=20)
-COMPACTING = then(REWRITTEN, Action.CHECK_COMPACTED)
+COMPACTING = then(REWRITTEN, RolloutAction.CHECK_COMPACTED)
 AUDITS = {
     "all is migrated": (COMPACTING | audit(19), True),
     "and counted": (COMPACTING | audit(20), False),
@@ -177,4 +187,4 @@ AUDITS = {
 @pytest.mark.parametrize(("facts", "is_due"), AUDITS.values(), ids=AUDITS)
 def test_an_audit_follows_each_rewrite(facts, is_due):
     action = decide(replace(APPLIED, **facts, may_audit=True)).action
-    assert action is (Action.START_AUDIT if is_due else None)
+    assert action is (RolloutAction.START_AUDIT if is_due else None)

@@ -17,10 +17,10 @@ from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.rollout.published_policy import read_version
-from etcdmaint.rollout.reconcile.actions import Action, Turn, whose_turn
+from etcdmaint.rollout.reconcile.actions import Actor, RolloutAction, next_actor
 from etcdmaint.rollout.reconcile.decision import decide
-from etcdmaint.rollout.reconcile.observation import receipt_of
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.reconcile.observation import migrate_command_receipt
+from etcdmaint.rollout.servers.fleet import ApiServerSet, LoadedPolicy, ObservedApiServer
 from tests.unit.api.compression_cases import entry
 from tests.unit.handlers.compression.world import V1_38
 from tests.unit.kube.fakes import EPOCH
@@ -49,9 +49,9 @@ from tests.unit.rollout.states import (
     STUCK,
     TOO_LARGE,
     an_object,
+    api_servers,
     at,
     done,
-    fleet,
     pods,
     running,
     silent_for,
@@ -74,12 +74,12 @@ def outcome(facts, kind):
 PUBLISHED = StorageCompressionStatus(hash=FILE.hash)
 # fmt: off
 FILE_ROWS = {
-    "a new object": ({}, Action.PUBLISH_FILE),
+    "a new object": ({}, RolloutAction.PUBLISH_FILE),
     "the file is there": ({"config_map": CONFIG_MAP}, (True, "Published")),
-    "another client has changed it": ({"config_map": CONFIG_MAP | {"data": {}}}, Action.PUBLISH_FILE),
+    "another client has changed it": ({"config_map": CONFIG_MAP | {"data": {}}}, RolloutAction.PUBLISH_FILE),
     "the policy has errors": (INVALID, (False, "InvalidSpec")),
-    "the API server is too old": ({"server": read_version(V1_37)}, (False, "MinCompatibilityTooLow")),
-    "one of two is too old": ({"fleet": fleet(V1_38, V1_37), "migration_error": AWAY},
+    "the API api_server_release is too old": ({"api_server_release": read_version(V1_37)}, (False, "MinCompatibilityTooLow")),
+    "one of two is too old": ({"api_servers": api_servers(V1_38, V1_37), "migration_error": AWAY},
                               (False, "MinCompatibilityTooLow")),
     "no release has the field": (with_spec(stage="beta", **entry(rewrite="OnWrite")), (False, "FieldTooNew")),
     "another object takes precedence": (RIVAL, (False, "Conflict")),
@@ -87,21 +87,21 @@ FILE_ROWS = {
     "it may not be written": ({"config_map_error": Forbidden("no")}, (False, "Forbidden")),
     "the etcd is not proven to be ours": (FOREIGN, (None, "NotThisCluster")),
     "etcd is away, and the file is new": (ETCD_AWAY, (None, "MemberUnreachable")),
-    "etcd is away, and the file was published": (ETCD_AWAY | {"stored": PUBLISHED}, Action.PUBLISH_FILE),
-    "refused, with a file from before": (RIVAL | {"config_map": CONFIG_MAP}, Action.CORRECT_FILE),
+    "etcd is away, and the file was published": (ETCD_AWAY | {"status_at_start": PUBLISHED}, RolloutAction.PUBLISH_FILE),
+    "refused, with a file from before": (RIVAL | {"config_map": CONFIG_MAP}, RolloutAction.CORRECT_FILE),
 }
 GATEWAY_ROWS = {
-    "asked for": (GATEWAYS, Action.WRITE_GATEWAY_POLICY),
+    "asked for": (GATEWAYS, RolloutAction.WRITE_GATEWAY_POLICY),
     "written": (
-        GATEWAYS | done(Action.WRITE_GATEWAY_POLICY, gateways_converged=Condition(False, "NoGateway", "")),
+        GATEWAYS | done(RolloutAction.WRITE_GATEWAY_POLICY, gateways_converged=Condition(False, "NoGateway", "")),
                 (False, "NoGateway")),
     "another cluster's etcd": (GATEWAYS | FOREIGN, (None, "NotThisCluster")),
     "another object takes precedence": (GATEWAYS | RIVAL, (None, "NotThisCluster")),
     "the spec has become invalid": (INVALID | {"gateways": GatewaysStatus()}, (None, "InvalidSpec")),
     "spec.gateway is gone": (
-        {"config_map": CONFIG_MAP, "gateways": GatewaysStatus()}, Action.WRITE_GATEWAY_POLICY),
+        {"config_map": CONFIG_MAP, "gateways": GatewaysStatus()}, RolloutAction.WRITE_GATEWAY_POLICY),
     "and the status was never written": ({"config_map": CONFIG_MAP, "wrote_gateway_policy": True},
-                                         Action.WRITE_GATEWAY_POLICY),
+                                         RolloutAction.WRITE_GATEWAY_POLICY),
     "never asked for": ({"config_map": CONFIG_MAP}, None),
 }
 # fmt: on
@@ -125,51 +125,51 @@ NOT_LOADED = {"converged": Condition(False, "NotLoaded", "")}
 # Each row ends in an action, or in a phase with its reason.
 # fmt: off
 MIGRATION_ROWS = {
-    "the API servers are checked first": (NEW | {"converged": None}, Action.CHECK_CONVERGED),
+    "the API servers are checked first": (NEW | {"converged": None}, RolloutAction.CHECK_CONVERGED),
     "they have not loaded the file": (NEW | NOT_LOADED, "Waiting NotLoaded"),
     "one has gone back to another file": (CLEARED | NOT_LOADED, "Waiting NotLoaded"),
     "a gateway in the way cannot be ruled out": (
         PLANNED | {"converged": None, "migration_error": AWAY,
-                   "fleet": Fleet((FleetServer("a", V1_38, LoadedPolicy(FILE.hash)),))},
+                   "api_servers": ApiServerSet((ObservedApiServer("a", V1_38, LoadedPolicy(FILE.hash)),))},
         "Waiting MemberUnreachable"),
     "etcd does not answer": (CLEARED | {"migration_error": AWAY}, "Waiting MemberUnreachable"),
-    "another object takes precedence": (then(CLEARED | RIVAL, Action.CORRECT_FILE), "Waiting Conflict"),
-    "the etcd is another cluster's": (then(CLEARED | FOREIGN, Action.CORRECT_FILE), "Waiting NotThisCluster"),
+    "another object takes precedence": (then(CLEARED | RIVAL, RolloutAction.CORRECT_FILE), "Waiting Conflict"),
+    "the etcd is another cluster's": (then(CLEARED | FOREIGN, RolloutAction.CORRECT_FILE), "Waiting NotThisCluster"),
     "it is paused": (CLEARED | {"obj": an_object(paused="true")}, "Waiting Paused"),
     "another migration runs": (READ | {"migrations": {"other": {}}}, "Waiting OtherMigration"),
-    "stale ones go even while it waits": (NEW | NOT_LOADED | done(), Action.DELETE_STALE_MIGRATIONS),
+    "stale ones go even while it waits": (NEW | NOT_LOADED | done(), RolloutAction.DELETE_STALE_MIGRATIONS),
     "the room is told before the file is loaded": (
-        NEW | NOT_LOADED | {"fits_expired": True}, Action.CHECK_FITS),
+        NEW | NOT_LOADED | {"fits_expired": True}, RolloutAction.CHECK_FITS),
 
-    "all have loaded it": (NEW, Action.CONFIRM),
-    "that no longer holds": (then(NEW, Action.CONFIRM), "Waiting Converged"),
-    "it still holds": (CONFIRMED, Action.PLAN),
-    "pods disagree": (then(CONFIRMED, Action.PLAN, plan=(pods(1),), served={"pods"}), "Migrating Planned"),
+    "all have loaded it": (NEW, RolloutAction.CONFIRM),
+    "that no longer holds": (then(NEW, RolloutAction.CONFIRM), "Waiting Converged"),
+    "it still holds": (CONFIRMED, RolloutAction.PLAN),
+    "pods disagree": (then(CONFIRMED, RolloutAction.PLAN, plan=(pods(1),), served_resources={"pods"}), "Migrating Planned"),
     "frames that are not served": (
-        then(CONFIRMED, Action.PLAN, plan=(pods(1, may_grow=True),)), "Migrating Planned"),
-    "pods are next": (PLANNED, Action.READ_PROGRESS),
-    "their size is not known": (READ, Action.SCAN_RESOURCE),
-    "an earlier size is not trusted": (READ | {"size": pods(1), "usage": ROOM}, Action.SCAN_RESOURCE),
-    "none is left to write": (SCANNED | {"size": None}, "Migrating ResourceMigrated"),
-    "some are": (SCANNED, Action.MEASURE_ROOM),
-    "they fit": (FITTING, Action.FIND_RISK),
-    "no object would change": (HARMLESS, Action.CONFIRM),
-    "the policy has changed meanwhile": (then(HARMLESS, Action.CONFIRM), "Migrating "),
-    "it has not": (CLEARED, Action.START_MIGRATION),
-    "the migration is created": (then(CLEARED, Action.START_MIGRATION), "Migrating Running"),
-    "it runs": (READ | running(), Action.COUNT_WRITTEN),
+        then(CONFIRMED, RolloutAction.PLAN, plan=(pods(1, may_grow=True),)), "Migrating Planned"),
+    "pods are next": (PLANNED, RolloutAction.READ_PROGRESS),
+    "their size is not known": (READ, RolloutAction.SCAN_RESOURCE),
+    "an earlier next_resource_plan is not trusted": (READ | {"next_resource_plan": pods(1), "usage": ROOM}, RolloutAction.SCAN_RESOURCE),
+    "none is left to write": (SCANNED | {"next_resource_plan": None}, "Migrating ResourceMigrated"),
+    "some are": (SCANNED, RolloutAction.MEASURE_ROOM),
+    "they fit": (FITTING, RolloutAction.FIND_RISK),
+    "no object would change": (HARMLESS, RolloutAction.CONFIRM),
+    "the policy has changed meanwhile": (then(HARMLESS, RolloutAction.CONFIRM), "Migrating "),
+    "it has not": (CLEARED, RolloutAction.START_MIGRATION),
+    "the migration is created": (then(CLEARED, RolloutAction.START_MIGRATION), "Migrating Running"),
+    "it runs": (READ | running(), RolloutAction.COUNT_WRITTEN),
     "it has written nothing for 14 minutes": (COUNTED | silent_for(14), "Migrating Running"),
     "for 16 minutes": (STUCK, "Migrating MigrationStuck"),
-    "and its room is gone": (STUCK | {"size": pods(95)}, Action.STOP_MIGRATION),
+    "and its room is gone": (STUCK | {"next_resource_plan": pods(95)}, RolloutAction.STOP_MIGRATION),
     "it goes on": (STUCK | {"written": (4, 9)}, "Migrating Running"),
     "it has succeeded": (READ | running("Succeeded"), "Migrating ResourceMigrated"),
 
     "the chart names another object": (CLEARED | {"may_create_migrations": False}, "Blocked NotAllowed"),
     "the kind is not served": (READ | {"migrations": None}, "Blocked NotServed"),
     "all pods at once do not fit": (TOO_LARGE, "Blocked NoRoom"),
-    "encrypted ones may not": (TOO_LARGE | {"size": pods(95, unread=1)}, "Blocked SizeUnknown"),
-    "an object would change": (CLEARED | {"risk": RISK}, "Blocked MayLoseFields"),
-    "other resources go first": (READ | {"risk": RISK} | at("Migrating", pending=("pods", "configmaps")),
+    "encrypted ones may not": (TOO_LARGE | {"next_resource_plan": pods(95, unread_encrypted=1)}, "Blocked SizeUnknown"),
+    "an object would change": (CLEARED | {"migration_risk": RISK}, "Blocked MayLoseFields"),
+    "other resources go first": (READ | {"migration_risk": RISK} | at("Migrating", pending=("pods", "configmaps")),
                                  "Migrating Deferred"),
     "the command has migrated them": (TOO_LARGE | {"obj": an_object(migrated="10/pods")},
                                       "Migrating ResourceMigrated"),
@@ -177,22 +177,22 @@ MIGRATION_ROWS = {
                          "Migrating ResourceIncomplete"),
     "its receipt is of an earlier plan": (TOO_LARGE | {"obj": an_object(migrated="9/pods")}, "Blocked NoRoom"),
 
-    "all resources are written": (REWRITTEN, Action.CHECK_COMPACTED),
+    "all resources are written": (REWRITTEN, RolloutAction.CHECK_COMPACTED),
     "the old revisions are still there": (
-        then(REWRITTEN, Action.CHECK_COMPACTED), "Compacting WaitingForCompaction"),
-    "they are gone": (then(REWRITTEN, Action.CHECK_COMPACTED, compacted=True), Action.START_DEFRAG),
+        then(REWRITTEN, RolloutAction.CHECK_COMPACTED), "Compacting WaitingForCompaction"),
+    "they are gone": (then(REWRITTEN, RolloutAction.CHECK_COMPACTED, is_compacted=True), RolloutAction.START_DEFRAG),
     "the EtcdDefrag runs": (REWRITTEN | {"defrag": RunState(phase=RunPhase.RUNNING)},
                             "Defragmenting Defragmenting"),
 
     "etcd is smaller": (DEFRAGMENTED, "Complete Complete"),
-    "nothing disagreed": (then(CONFIRMED, Action.PLAN), "Complete Complete"),
+    "nothing disagreed": (then(CONFIRMED, RolloutAction.PLAN), "Complete Complete"),
     "it stays complete while etcd is away": (
-        NEW | ETCD_AWAY | at("Complete", "Complete", pending=()) | done(Action.CORRECT_FILE),
+        NEW | ETCD_AWAY | at("Complete", "Complete", pending=()) | done(RolloutAction.CORRECT_FILE),
         "Complete Complete"),
 
     "the migration has failed": (READ | running("Failed"), "Failed MigrationFailed"),
     "a webhook has failed for a minute": (AT_WEBHOOK, "Failed WebhookFailed"),
-    "pods are no longer served": (SCANNED | {"served": set()}, "Failed ResourceNotServed"),
+    "pods are no longer served_resources": (SCANNED | {"served_resources": set()}, "Failed ResourceNotServed"),
     "the EtcdDefrag has failed": (REWRITTEN | {"defrag": RunState(phase=RunPhase.FAILED)}, "Failed DefragFailed"),
     "objects were left": (DEFRAGMENTED | at("Defragmenting", pending=(), incomplete=("pods",)),
                           "Failed ObjectsLeft"),
@@ -201,15 +201,15 @@ MIGRATION_ROWS = {
 }
 # fmt: on
 TURNS = {
-    "Waiting": Turn.WAIT,
-    "Migrating": Turn.OPERATOR,
-    "Blocked": Turn.COMMAND,
-    "Compacting": Turn.COMPACTOR,
-    "Defragmenting": Turn.OPERATOR,
-    "Complete": Turn.ENDED,
-    "Failed": Turn.COMMAND,
-    "DefragFailed": Turn.ADMINISTRATOR,
-    "ObjectsLeft": Turn.ENDED,
+    "Waiting": Actor.WAIT,
+    "Migrating": Actor.OPERATOR,
+    "Blocked": Actor.COMMAND,
+    "Compacting": Actor.COMPACTOR,
+    "Defragmenting": Actor.OPERATOR,
+    "Complete": Actor.ENDED,
+    "Failed": Actor.COMMAND,
+    "DefragFailed": Actor.ADMINISTRATOR,
+    "ObjectsLeft": Actor.ENDED,
 }
 
 
@@ -217,28 +217,28 @@ TURNS = {
 def test_a_migration_goes_through_its_phases_and_a_command_knows_whose_turn_it_is(facts, expected):
     seen = replace(APPLIED, **facts)
     decision = decide(seen)
-    if isinstance(expected, Action):
+    if isinstance(expected, RolloutAction):
         assert decision.action is expected
         return
     status = decision.report.status.migration
     assert (decision.action, f"{status.phase} {status.reason}") == (None, expected)
     turn = TURNS.get(status.reason) or TURNS[status.phase]
-    assert whose_turn(status, receipt_of(seen.obj)) is turn
+    assert next_actor(status, migrate_command_receipt(seen.obj)) is turn
     assert bool(decision.report.conditions["Ready"].status) <= (status.phase == "Complete")
 
 
 @pytest.mark.parametrize(
-    ("stored", "receipt", "turn"),
+    ("status_at_start", "receipt", "turn"),
     [
-        (at("Blocked"), "10/pods", Turn.OPERATOR),
-        (at("Failed"), "10/pods/incomplete", Turn.OPERATOR),
-        (at("Blocked"), "10/configmaps", Turn.COMMAND),
-        (LEFT, "10//retry", Turn.OPERATOR),
-        (LEFT, "9//retry", Turn.ENDED),
+        (at("Blocked"), "10/pods", Actor.OPERATOR),
+        (at("Failed"), "10/pods/incomplete", Actor.OPERATOR),
+        (at("Blocked"), "10/configmaps", Actor.COMMAND),
+        (LEFT, "10//retry", Actor.OPERATOR),
+        (LEFT, "9//retry", Actor.ENDED),
     ],
 )
-def test_a_receipt_hands_the_turn_back_before_the_status_says_so(stored, receipt, turn):
-    assert whose_turn(stored["stored"].migration, receipt) is turn
+def test_a_receipt_hands_the_turn_back_before_the_status_says_so(status_at_start, receipt, turn):
+    assert next_actor(status_at_start["status_at_start"].migration, receipt) is turn
 
 
 @pytest.mark.parametrize(

@@ -15,11 +15,16 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.rollout.migration.room import FITS
 from etcdmaint.rollout.plan import MigrationPlan
-from etcdmaint.rollout.reconcile.actions import Action
-from etcdmaint.rollout.reconcile.frames_left import may_have_frames
+from etcdmaint.rollout.reconcile.actions import RolloutAction
+from etcdmaint.rollout.reconcile.frames_left import maybe_compressed_resources
 from etcdmaint.rollout.reconcile.observation import NOT_READ
 from etcdmaint.rollout.selected import selects_less
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy, converged
+from etcdmaint.rollout.servers.fleet import (
+    ApiServerSet,
+    LoadedPolicy,
+    ObservedApiServer,
+    converged_condition,
+)
 from etcdmaint.rollout.servers.readers import readable_condition
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.compression import objects
@@ -52,20 +57,25 @@ from tests.unit.rollout.states import (
 
 def loaded(file_hash, missing="", framed=()):
     return {
-        "fleet": Fleet(
-            (FleetServer("a", V1_38, LoadedPolicy(file_hash, framed=frozenset(framed))),), missing
+        "api_servers": ApiServerSet(
+            (
+                ObservedApiServer(
+                    "a", V1_38, LoadedPolicy(file_hash, resources_seen_compressed=frozenset(framed))
+                ),
+            ),
+            missing,
         )
     }
 
 
 GOOD = SETTLED | with_spec(migration={}) | audit(reversible=True) | {"fits": FITS}
 ONE_DOWN = loaded(FILE.hash, "one is down")
-ONE_DOWN["converged"] = converged(ONE_DOWN["fleet"], FILE.policy)
+ONE_DOWN["converged"] = converged_condition(ONE_DOWN["api_servers"], FILE.policy)
 LATER, UNAUDITED = {"now": EPOCH + timedelta(days=3)}, {"audit": None}
 # A scene with good news, and what takes away its evidence or makes it old.
 EVIDENCE = {
     "Ready": (GOOD, ONE_DOWN, ETCD_AWAY),
-    "Valid": (GOOD, {"file": NOT_READ}),
+    "Valid": (GOOD, {"policy_file": NOT_READ}),
     "Published": (GOOD, FOREIGN, ETCD_AWAY),
     "Converged": (GOOD, ONE_DOWN, ETCD_AWAY),
     "Fits": (GOOD, {"fits": None}, ONE_DOWN | {"fits_expired": True}),
@@ -116,7 +126,9 @@ def test_frames_are_readable_only_if_every_api_server_is_new_or_behind_a_gateway
 def test_unreadable_frames_are_not_forgotten_while_etcd_is_away():
     found = {"Readable": Condition(False, "FramesUnreadable", "a cannot read pods")}
     last = {
-        "stored": StorageCompressionStatus(conditions=tuple(set_conditions((), found, 1, EPOCH)))
+        "status_at_start": StorageCompressionStatus(
+            conditions=tuple(set_conditions((), found, 1, EPOCH))
+        )
     }
     assert decided(GOOD | last | ETCD_AWAY).report.conditions["Readable"] == found["Readable"]
     assert "Readable" not in decided(GOOD | last).report.conditions
@@ -126,14 +138,14 @@ def test_unreadable_frames_are_not_forgotten_while_etcd_is_away():
 def test_each_sign_of_frames_is_followed_up_except_for_events(name, expected):
     statuses = MigrationStatus(compressed=(name,)), MigrationStatus(selected={name: True})
     for sign in (with_frame(name), keys(name), *map(stored, statuses)):
-        assert may_have_frames(replace(APPLIED, **sign)) == expected
+        assert maybe_compressed_resources(replace(APPLIED, **sign)) == expected
 
 
 def test_a_downgrade_is_followed_by_one_audit():
     facts = EMPTIED | audit() | {"may_audit": True}
-    first = decided(facts | {"stored": decided(GOOD).report.status})
-    assert first.action is Action.START_AUDIT
-    assert decided(facts | {"stored": first.report.status}).action is None
+    first = decided(facts | {"status_at_start": decided(GOOD).report.status})
+    assert first.action is RolloutAction.START_AUDIT
+    assert decided(facts | {"status_at_start": first.report.status}).action is None
 
 
 SUCCEEDED = READ | running("Succeeded") | back_at("Migrating")
@@ -142,14 +154,17 @@ SUCCEEDED = READ | running("Succeeded") | back_at("Migrating")
 @pytest.mark.parametrize(
     ("facts", "expected"),
     [
-        (SUCCEEDED, Action.FIND_SKIPPED),
-        (then(SUCCEEDED, Action.FIND_SKIPPED), "ResourceMigrated"),
-        (then(SUCCEEDED, Action.FIND_SKIPPED, skipped=True), "ObjectsSkipped"),
+        (SUCCEEDED, RolloutAction.FIND_SKIPPED),
+        (then(SUCCEEDED, RolloutAction.FIND_SKIPPED), "ResourceMigrated"),
+        (
+            then(SUCCEEDED, RolloutAction.FIND_SKIPPED, migration_skipped_objects=True),
+            "ObjectsSkipped",
+        ),
         (COMPLETE | with_frame("pods"), "Restarted"),
         (COMPLETE | with_frame("pods", revision=15), "Complete"),
         (COMPLETE | with_frame("events"), "Complete"),
         (EMPTIED | with_frame("pods"), "RewriteNeeded"),
-        (EMPTIED | with_frame("pods") | {"with_frames": ()}, "Complete"),
+        (EMPTIED | with_frame("pods") | {"resources_found_compressed": ()}, "Complete"),
         (EMPTIED | with_frame("events"), "Complete"),
         (EMPTIED | audit() | {"readable": Condition(None, "NotVerified", "")}, "NotVerified"),
     ],
@@ -173,7 +188,7 @@ def policy(*names):
 
 
 def installed(*names):
-    return policy(*names) | loaded(policy(*names)["file"].hash)
+    return policy(*names) | loaded(policy(*names)["policy_file"].hash)
 
 
 @pytest.mark.parametrize(
@@ -198,9 +213,14 @@ def test_an_encrypted_resource_is_rewritten_if_a_loaded_policy_may_have_selected
     status = None
     for step in history:
         status = decided(SETTLED | step | stored(status)).report.status.migration
-    last = history[-1]["file"].policy
+    last = history[-1]["policy_file"].policy
     plan = MigrationPlan(
-        ObjectReader(Keyspace()), last, (), selected=status.selected, settled=(), since=None
+        ObjectReader(Keyspace()),
+        last,
+        (),
+        ever_selected=status.selected,
+        settled_resources=(),
+        settled_after_revision=None,
     )
     plan.add(
         objects.entry(f"/registry/{n}/a/b".encode(), b"k8s:enc:aesgcm:v1:k:x") for n in ENCRYPTED
@@ -212,7 +232,7 @@ def test_an_encrypted_resource_is_rewritten_if_a_loaded_policy_may_have_selected
 def test_a_file_that_is_known_to_compress_nothing_selects_nothing_after_an_edit():
     status, idle = StorageCompressionStatus(migration=MigrationStatus(selected={})), installed()
     for step in (idle, idle | policy("pods"), installed("pods")):
-        status = decided(SETTLED | step | {"stored": status}).report.status
+        status = decided(SETTLED | step | {"status_at_start": status}).report.status
     assert status.migration.selected == {"pods": True}
 
 
@@ -230,7 +250,12 @@ def test_ready_says_what_the_audit_leaves_open_on_the_way_back(scene, found, ste
 
 
 def test_the_end_of_an_encrypted_way_back_says_what_can_verify_it():
-    planned = then(CONFIRMED | BACK, Action.PLAN, plan=(pods(1, unread=1),), served={"pods"})
+    planned = then(
+        CONFIRMED | BACK,
+        RolloutAction.PLAN,
+        plan=(pods(1, unread_encrypted=1),),
+        served_resources={"pods"},
+    )
     status = decided(planned).report.status.migration
     assert (status.compressed, status.selected) == (("pods",), {})
     ended = stored(status.model_copy(update={"pending": ()}))

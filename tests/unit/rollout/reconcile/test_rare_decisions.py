@@ -8,9 +8,13 @@ import pytest
 from etcdmaint.api.compression import ApiServerRow, ResourceCount
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.rollout.published_policy import read_version
-from etcdmaint.rollout.reconcile.actions import Action
-from etcdmaint.rollout.reconcile.frames_left import audited_frames, ever_selected, has_old_server
-from etcdmaint.rollout.reconcile.publishing import hold_reason
+from etcdmaint.rollout.reconcile.actions import RolloutAction
+from etcdmaint.rollout.reconcile.frames_left import (
+    compressed_in_last_audit,
+    ever_selected,
+    has_server_before_1_38,
+)
+from etcdmaint.rollout.reconcile.publishing import why_rollout_is_blocked
 from etcdmaint.rollout.selected import is_selected
 from etcdmaint.rollout.servers import fleet
 from tests.unit.api.compression_cases import entry
@@ -45,21 +49,21 @@ OTHER_FIRST = at("Migrating", pending=("configmaps", "pods"), deferred=("pods",)
 # Each row ends in an action, or in the reason of the migration.
 # fmt: off
 ROWS = {
-    "the weaker of two objects deletes nothing": (CLEARED | RIVAL | done(Action.CORRECT_FILE), "Conflict"),
-    "nor does another cluster's": (CLEARED | FOREIGN | done(Action.CORRECT_FILE), "NotThisCluster"),
-    "nor does it restart": (then(COMPLETE | FOREIGN | with_frame("pods"), Action.CORRECT_FILE), "Complete"),
+    "the weaker of two objects deletes nothing": (CLEARED | RIVAL | done(RolloutAction.CORRECT_FILE), "Conflict"),
+    "nor does another cluster's": (CLEARED | FOREIGN | done(RolloutAction.CORRECT_FILE), "NotThisCluster"),
+    "nor does it restart": (then(COMPLETE | FOREIGN | with_frame("pods"), RolloutAction.CORRECT_FILE), "Complete"),
     "frames are expected before the end": (
-        READ | back_at("Migrating") | with_frame("pods"), Action.SCAN_RESOURCE),
-    "what is not served may stay uncompressed": (then(CONFIRMED, Action.PLAN, plan=(pods(1),)), "Complete"),
-    "what is no longer served may have frames": (READ | {"served": ()}, Action.SCAN_RESOURCE),
-    "or has none": (SCANNED | {"served": (), "size": None}, "ResourceMigrated"),
+        READ | back_at("Migrating") | with_frame("pods"), RolloutAction.SCAN_RESOURCE),
+    "what is not served may stay uncompressed": (then(CONFIRMED, RolloutAction.PLAN, plan=(pods(1),)), "Complete"),
+    "what is no longer served_resources may have frames": (READ | {"served_resources": ()}, RolloutAction.SCAN_RESOURCE),
+    "or has none": (SCANNED | {"served_resources": (), "next_resource_plan": None}, "ResourceMigrated"),
     "a failed resource does not come first again": (
-        READ | running("Failed") | OTHER_FIRST | {"served": {"configmaps"}}, Action.SCAN_RESOURCE),
-    "a stuck migration is deleted once": (then(STUCK, Action.STOP_MIGRATION, size=pods(95)), "MigrationStuck"),
-    "its size is read after a restart": (STUCK | {"size": None}, Action.SCAN_RESOURCE),
+        READ | running("Failed") | OTHER_FIRST | {"served_resources": {"configmaps"}}, RolloutAction.SCAN_RESOURCE),
+    "a stuck migration is deleted once": (then(STUCK, RolloutAction.STOP_MIGRATION, next_resource_plan=pods(95)), "MigrationStuck"),
+    "its next_resource_plan is read after a restart": (STUCK | {"next_resource_plan": None}, RolloutAction.SCAN_RESOURCE),
     "with nothing left it needs no room": (
-        then(STUCK, Action.SCAN_RESOURCE, size=None, usage=None), "MigrationStuck"),
-    "an audit does not come before a step": (CLEARED | {"may_audit": True}, Action.START_MIGRATION),
+        then(STUCK, RolloutAction.SCAN_RESOURCE, next_resource_plan=None, usage=None), "MigrationStuck"),
+    "an audit does not come before a step": (CLEARED | {"may_audit": True}, RolloutAction.START_MIGRATION),
 }
 # fmt: on
 
@@ -72,12 +76,14 @@ def test_a_migration_off_its_usual_way(facts, expected):
 
 @pytest.mark.parametrize(("way", "left"), [(at, ("pods", "secrets")), (back_at, ("secrets",))])
 def test_frames_are_forgotten_only_for_a_resource_that_was_written_back(way, left):
-    facts = SCANNED | {"size": None} | way("Migrating", compressed=("pods", "secrets"))
+    facts = (
+        SCANNED | {"next_resource_plan": None} | way("Migrating", compressed=("pods", "secrets"))
+    )
     assert decided(facts).report.status.migration.compressed == left
 
 
 def test_files_that_agree_do_not_rule_out_a_gateway_while_etcd_is_away():
-    facts = READ | {"converged": None, "migration_error": AWAY, "fleet": servers(FILE.hash)}
+    facts = READ | {"converged": None, "migration_error": AWAY, "api_servers": servers(FILE.hash)}
     assert decided(facts).report.conditions["Converged"].status is None
 
 
@@ -87,7 +93,7 @@ def test_the_policy_of_gateways_is_not_written_while_etcd_is_away():
 
 def test_nothing_is_migrated_to_a_policy_that_no_release_loads():
     seen = replace(APPLIED, **with_spec(stage="beta", **entry(rewrite="OnWrite")))
-    assert hold_reason(seen).reason == "FieldTooNew"
+    assert why_rollout_is_blocked(seen).reason == "FieldTooNew"
 
 
 @pytest.mark.parametrize("away", [0, 1])
@@ -95,24 +101,31 @@ def test_nothing_is_migrated_to_a_policy_that_no_release_loads():
 def test_an_unproven_etcd_that_is_away_may_be_the_same_only_in_one_namespace(away, namespace):
     etcds = [ETCD, ETCD]
     etcds[away] = replace(FOREIGN["etcd"], target=None)
-    seen = replace(APPLIED, etcd=etcds[0], preceding={replace(REF, namespace=namespace): etcds[1]})
-    assert bool(hold_reason(seen)) is (namespace == REF.namespace)
+    seen = replace(
+        APPLIED,
+        etcd=etcds[0],
+        higher_priority_objects={replace(REF, namespace=namespace): etcds[1]},
+    )
+    assert bool(why_rollout_is_blocked(seen)) is (namespace == REF.namespace)
 
 
 def test_only_frames_that_were_counted_in_this_etcd_start_a_migration_again():
     plain = audit(resources=(ResourceCount(resource="pods", forms={"protobuf": 1}),))
     for facts in (plain, with_frame("pods") | {"etcd": replace(ETCD, cluster_id=8)}):
-        assert audited_frames(replace(APPLIED, **facts)) == []
+        assert compressed_in_last_audit(replace(APPLIED, **facts)) == []
 
 
 def test_a_frame_of_a_newer_release_is_a_frame():
     newer = audit(resources=(ResourceCount(resource="pods", forms={"newer": 1}),))
-    assert audited_frames(replace(APPLIED, **newer)) == ["pods"]
+    assert compressed_in_last_audit(replace(APPLIED, **newer)) == ["pods"]
 
 
 def test_an_old_api_server_counts_whichever_way_it_has_answered():
-    for facts in ({"server": read_version(V1_37)}, {"fleet": servers(version=V1_37)}):
-        assert has_old_server(replace(APPLIED, **facts))
+    for facts in (
+        {"api_server_release": read_version(V1_37)},
+        {"api_servers": servers(version=V1_37)},
+    ):
+        assert has_server_before_1_38(replace(APPLIED, **facts))
 
 
 async def test_an_api_server_that_is_not_ready_has_loaded_nothing():
@@ -122,29 +135,33 @@ async def test_an_api_server_that_is_not_ready_has_loaded_nothing():
         return ""
 
     server = await fleet.read_server(Mock(for_server=lambda _: AsyncMock(get_text=text)), "a")
-    assert (server.loaded, fleet.has_policy(server, FILE.policy)) == (None, False)
+    assert (server.loaded_policy, fleet.has_policy(server, FILE.policy)) == (None, False)
 
 
 @pytest.fixture
 def observer(monkeypatch):
     for name in (
-        "read_fleet",
+        "read_api_servers",
         "known_servers",
-        "read_records",
+        "read_gateway_records",
         "served_resource",
-        "probes_seen",
+        "send_and_count_probes",
     ):
         monkeypatch.setattr(fleet, name, AsyncMock())
-    return fleet.FleetObserver(Mock(for_server=lambda _: AsyncMock()), FakeClock(), 600)
+    return fleet.ApiServersObserver(Mock(for_server=lambda _: AsyncMock()), FakeClock(), 600)
 
 
 async def test_api_servers_are_asked_again_after_a_fault_a_restart_and_a_while(observer):
-    fleet.read_fleet.side_effect = [servers(missing="one is down"), *map(servers, "abc")]
-    assert [(await observer.refresh()).files for _ in range(3)] == [set(), {"a"}, {"a"}]
+    fleet.read_api_servers.side_effect = [servers(missing="one is down"), *map(servers, "abc")]
+    assert [(await observer.refresh()).loaded_policy_hashes for _ in range(3)] == [
+        set(),
+        {"a"},
+        {"a"},
+    ]
     fleet.known_servers.return_value.restart_marks = {"restarted"}
-    assert (await observer.refresh()).files == {"b"}
+    assert (await observer.refresh()).loaded_policy_hashes == {"b"}
     await observer._clock.sleep(700)
-    assert (await observer.refresh()).files == {"c"}
+    assert (await observer.refresh()).loaded_policy_hashes == {"c"}
 
 
 @pytest.mark.parametrize(
@@ -154,7 +171,7 @@ async def test_api_servers_are_asked_again_after_a_fault_a_restart_and_a_while(o
 async def test_an_api_server_that_compresses_behind_a_gateway_has_not_converged(
     observer, file, probes, reason
 ):
-    observer.fleet, fleet.send_and_count_probes.return_value = servers(file), probes
+    observer.api_servers, fleet.send_and_count_probes.return_value = servers(file), probes
     assert (await observer.converged(None, "/registry", FILE.policy)).reason == reason
 
 
@@ -166,6 +183,8 @@ def test_a_file_that_was_not_counted_yet_may_have_had_a_wildcard(
     selected, last_file, may_have_frames
 ):
     rows = (ApiServerRow(address="a", hash=last_file),)
-    stored = at("Waiting", selected=selected)["stored"].model_copy(update={"api_servers": rows})
-    seen = replace(APPLIED, stored=stored, fleet=servers("by-hand"))
+    status_at_start = at("Waiting", selected=selected)["status_at_start"].model_copy(
+        update={"api_servers": rows}
+    )
+    seen = replace(APPLIED, status_at_start=status_at_start, api_servers=servers("by-hand"))
     assert is_selected(ever_selected(seen), "jobs.batch") is may_have_frames

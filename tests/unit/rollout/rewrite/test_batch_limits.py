@@ -16,7 +16,7 @@ from etcdmaint.health.room.fit import (
     room_in_batch,
 )
 from etcdmaint.rollout.plan import PendingValue
-from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
+from etcdmaint.rollout.rewrite.batches import BatchedRewrite, RoomMaker, UnwrittenValues
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.scan import ALL_KEYS
 
@@ -38,7 +38,7 @@ def stored(revision, size):
 def worklist(number, size, span=ALL_KEYS):
     """Values that lie side by side, and keep their size."""
     work = Worklist([span])
-    work.take([stored(at, size) for at in range(number)])
+    work.record_scanned([stored(at, size) for at in range(number)])
     work.add(PendingValue(at, b"%d" % at, size) for at in range(number))
     return work
 
@@ -62,7 +62,7 @@ class Etcd:
 
     async def rewrite(self, work, *, defragments=True, feed=None, history=0):
         maker = RoomMaker(self.compact, self.defragment if defragments else None, feed)
-        await Batches(work, self.measure, self.write, maker, history).run()
+        await BatchedRewrite(work, self.measure, self.write, maker, history).run()
 
 
 async def test_small_neighbors_are_read_before_a_compaction_is_asked_for():
@@ -178,10 +178,10 @@ def test_unread_neighbors_count_as_the_largest_values():
 
 def test_a_value_that_stays_on_a_page_has_the_whole_page_copied():
     work = Worklist([ALL_KEYS])
-    work.take([stored(at, 1800) for at in range(2000)])
+    work.record_scanned([stored(at, 1800) for at in range(2000)])
     work.add(PendingValue(at, b"%d" % at, 0) for at in range(0, 2000, 2))
     empty = usage(0.1, 0.9)
-    assert allowed_file_growth(empty) - work.room(empty, 0, 1000, 0) >= 1000 * 4096
+    assert allowed_file_growth(empty) - work.writable_bytes(empty, 0, 1000, 0) >= 1000 * 4096
 
 
 def test_a_batch_leaves_the_headroom_in_which_nospace_can_be_disarmed():

@@ -12,8 +12,8 @@ from etcdmaint.health.room.fit import QuotaUsage
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite import batches as _batches
 from etcdmaint.rollout.rewrite.batch_plan import forecast_batches, is_worth_defragmenting
-from etcdmaint.rollout.rewrite.batches import Batches, RoomMaker, UnwrittenValues
-from etcdmaint.rollout.rewrite.in_etcd import Goal, RewritePass, Rewriter
+from etcdmaint.rollout.rewrite.batches import BatchedRewrite, RoomMaker, UnwrittenValues
+from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal, RewritePass, Rewriter
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.scan import ALL_KEYS, Scanner, ScanProgress
 from etcdmaint.storage.source import ReaderSource
@@ -36,7 +36,7 @@ class File:
         pairs = shape * int(fill * QUOTA / sum(old for old, _ in shape))
         self.sizes = {at: old for at, (old, _) in enumerate(pairs)}
         self.work = Worklist([ALL_KEYS])
-        self.work.take(
+        self.work.record_scanned(
             [
                 SimpleNamespace(mod_revision=at, key=b"", value=range(old))
                 for at, old in self.sizes.items()
@@ -75,7 +75,7 @@ class File:
 
     async def rewrite(self, *, defragments=True):
         maker = RoomMaker(self.compact, self.defragment if defragments else None)
-        await Batches(self.work, self.measure, self.write, maker, history=0).run()
+        await BatchedRewrite(self.work, self.measure, self.write, maker, history=0).run()
         await self.compact()
 
 
@@ -119,8 +119,8 @@ async def test_the_time_left_follows_the_measured_writes_and_compactions(
         assert file.written
         ends.append(clock.now + seconds)
 
-    maker = RoomMaker(compact, file.defragment, tell_time_left=tell)
-    await Batches(file.work, file.measure, write, maker, history=0).run()
+    maker = RoomMaker(compact, file.defragment, report_time_left=tell)
+    await BatchedRewrite(file.work, file.measure, write, maker, history=0).run()
     # The forecast may be one batch off.
     assert ends == pytest.approx([clock.now] * (file.batches - 1), abs=1.01 * per_compaction)
     assert ends
@@ -179,13 +179,13 @@ def test_large_values_right_before_a_long_run_are_copied_at_each_commit(small, f
 
 def test_values_of_two_sizes_are_expected_to_share_their_pages():
     work = File([(2100, 400), (1200, None)], 0.001).work
-    assert work.defragmented(0) == 4096 * len(work.values)
+    assert work.db_size_after_defrag(0) == 4096 * len(work.values)
 
 
 @pytest.mark.parametrize(("last_batch", "is_worth"), [(0, False), (100, True), (2000, False)])
 def test_upper_bounds_of_sizes_cause_no_defragmentation_by_themselves(last_batch, is_worth):
     work = File(BETWEEN, 0.7).work
-    work.is_exact = False
+    work.has_exact_sizes = False
     usage = QuotaUsage(int(0.7 * QUOTA), QUOTA, int(0.1 * QUOTA))
     assert is_worth_defragmenting(work, usage, last_batch, last_batch) is is_worth
 
@@ -203,8 +203,8 @@ async def test_a_rewriter_that_has_found_no_room_writes_the_value_in_a_later_pas
     rewriter = Rewriter(etcd, scanner, SystemClock(), None, Keyspace(), None)
     maker = RoomMaker(AsyncMock(), feed=scanner.feed)
     with pytest.raises(ClusterNotHealthy):
-        await rewriter.write(await RewritePass.scan(scanner, ScanProgress(), Goal()), maker)
+        await rewriter.write(await RewritePass.scan(scanner, ScanProgress(), RewriteGoal()), maker)
     etcd.fill(0.1)
-    found = await RewritePass.scan(scanner, ScanProgress(), Goal())
+    found = await RewritePass.scan(scanner, ScanProgress(), RewriteGoal())
     await rewriter.write(found, maker)
     assert found.report.written == 1

@@ -94,9 +94,9 @@ async def test_release_and_policy_are_what_it_says(
 ) -> None:
     answers["/version"] = {"gitVersion": "v1.38.0", "minor": "38"}
     answers["/metrics"] = metrics
-    facts = await client.facts()
+    facts = await client.read_release_and_policy()
     assert (facts.url, facts.version, facts.policy_hash) == (url, "v1.38.0", policy_hash)
-    assert facts.process == ("1.76e+09" if metrics == METRICS else "")
+    assert facts.process_start_time == ("1.76e+09" if metrics == METRICS else "")
     assert facts.can_write_frames is True
 
 
@@ -134,9 +134,9 @@ async def test_api_servers_are_known_by_their_identity_leases_and_pods(
     answers["/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"] = leases()
     answers["/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"] = {"items": []}
     pods = answers["/api/v1/namespaces/kube-system/pods"] = {"items": []}
-    assert await client.known_servers() == known
+    assert await client.count_api_servers() == known
     pods["items"] = [{"metadata": {"name": name}} for name in "abc"]
-    assert await client.known_servers() == (known and 3)
+    assert await client.count_api_servers() == (known and 3)
 
 
 async def test_a_list_is_counted_in_pages_of_metadata_at_one_revision(

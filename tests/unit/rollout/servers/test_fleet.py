@@ -9,8 +9,13 @@ import pytest
 from etcdmaint.api.compression import MigrationPhase, MigrationStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.kube.api_servers.known_servers import api_server_addresses
-from etcdmaint.rollout.reconcile.migration import resumed
-from etcdmaint.rollout.servers.fleet import Fleet, FleetServer, LoadedPolicy, converged
+from etcdmaint.rollout.reconcile.migration import status_to_resume_from
+from etcdmaint.rollout.servers.fleet import (
+    ApiServerSet,
+    LoadedPolicy,
+    ObservedApiServer,
+    converged_condition,
+)
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.rollout.policies import policy
 
@@ -29,11 +34,11 @@ SOME, NOTHING = policy(1024), policy(None)
     ],
 )
 def test_converged_means_that_every_api_server_follows_this_policy(wanted, hashes, said):
-    down = FleetServer("b", fault="is not ready")
+    down = ObservedApiServer("b", fault="is not ready")
     servers = [
-        down if each is None else FleetServer("a", {}, LoadedPolicy(each)) for each in hashes
+        down if each is None else ObservedApiServer("a", {}, LoadedPolicy(each)) for each in hashes
     ]
-    found = converged(Fleet(tuple(servers)), wanted)
+    found = converged_condition(ApiServerSet(tuple(servers)), wanted)
     assert (found.status, found.reason) == said
 
 
@@ -59,7 +64,7 @@ def test_a_migration_starts_over_after_another_policy_and_remembers_the_frames(
         min_sizes={"secrets": 1024},
     )
     for _ in range(2):
-        status = resumed(status, wanted, Condition(loaded, "Why", ""))
+        status = status_to_resume_from(status, wanted, Condition(loaded, "Why", ""))
         assert (status.phase, status.revision, bool(status.min_sizes)) == (phase, revision, settled)
         assert status.compressed == ("secrets",)
 

@@ -54,8 +54,8 @@ class Cluster(ApiServers):
 
 @pytest.fixture
 def cluster(monkeypatch):
-    monkeypatch.setattr(api_servers, "probes_seen", AsyncMock(return_value=99))
-    monkeypatch.setattr(fleet, "read_server", AsyncMock(return_value=fleet.FleetServer("a")))
+    monkeypatch.setattr(api_servers, "send_and_count_probes", AsyncMock(return_value=99))
+    monkeypatch.setattr(fleet, "read_server", AsyncMock(return_value=fleet.ObservedApiServer("a")))
     return Cluster()
 
 
@@ -69,14 +69,14 @@ async def test_each_check_of_the_routes_lists_once_and_only_the_first_from_etcd(
 
 
 async def test_the_fleet_is_listed_once_and_from_etcd_only_before_a_step_of_a_migration(cluster):
-    observer = fleet.FleetObserver(cluster, FakeClock(), EVERY)
+    observer = fleet.ApiServersObserver(cluster, FakeClock(), EVERY)
     await survives_upgrade(cluster, await observer.refresh(), Policy())
     assert cluster.lists == ["leases", "endpointslices", "pods"]
-    await survives_upgrade(cluster, fleet.Fleet(), Policy())
+    await survives_upgrade(cluster, fleet.ApiServerSet(), Policy())
     assert cluster.lists_from_etcd == 0
     await cluster.freeze()
     cluster.run("b")
-    assert "1 of 2" in (await observer.refresh(now=True)).fault
+    assert "1 of 2" in (await observer.refresh(force=True)).fault
 
 
 async def test_new_flags_show_although_the_cache_lags(cluster):
