@@ -18,7 +18,7 @@ from etcdmaint.cli.protection.braking import BrakeRequest, prepare_late_brake
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.health.identity import ClusterIdentity
 from tests.etcd.commandline import endpoints
 from tests.unit.diagnosis.diagnosing import MIB, member
@@ -27,12 +27,12 @@ from tests.unit.kube.identity import protobuf
 pytestmark = [pytest.mark.cluster, pytest.mark.core]
 
 OWN, ANOTHER, UNKNOWN = ClusterIdentity
-FLOODED = Facts(
+FLOODED = DiagnosisFacts(
     members=(member(size=1900, in_use=1900),),
-    kubernetes=True,
-    live=1850 * MIB,
-    largest=(Evidence("gones.example.com", "shop", "", "acme", 9000, 1800 * MIB, 99),),
-    brake_policy=True,
+    is_kubernetes=True,
+    live_bytes=1850 * MIB,
+    largest_groups=(ObjectGroup("gones.example.com", "shop", "", "acme", 9000, 1800 * MIB, 99),),
+    has_brake_policy=True,
 )
 
 
@@ -83,8 +83,8 @@ def test_the_default_kubeconfig_is_asked_if_the_plan_uses_it_and_no_login_starts
     assert identity(guest) is UNKNOWN
     default.write_text(json.dumps(config))
     assert (identity(control_plane.etcd), identity(guest)) == (OWN, ANOTHER)
-    assert identity(guest, replace(FLOODED, majority=False)) is ANOTHER
-    assert identity(guest, Facts(members=(member(),), kubernetes=True)) is UNKNOWN
+    assert identity(guest, replace(FLOODED, quorum_read_succeeded=False)) is ANOTHER
+    assert identity(guest, DiagnosisFacts(members=(member(),), is_kubernetes=True)) is UNKNOWN
 
     with monkeypatch.context() as in_a_pod:
         in_a_pod.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")

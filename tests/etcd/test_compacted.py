@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.compactor import with_roles
 from etcdmaint.etcd.cluster import voter_clients
 from etcdmaint.etcd.transport.access import Access, Login, Tls
@@ -56,9 +56,9 @@ async def test_only_a_client_of_an_etcd_with_users_may_lack_the_role_root(
         async with await connect(cluster, access) as client:
             ((member_id, voter),) = voter_clients(client).items()
             page = await client.metrics(member_id) if metrics else None
-            facts = Facts(members=(), majority=True, kubernetes=kubernetes)
+            facts = DiagnosisFacts(members=(), quorum_read_succeeded=True, is_kubernetes=kubernetes)
             facts = await with_roles(facts, voter, page)
-            return facts.may_lack_root, facts.is_denied
+            return facts.compactor_may_lack_root, facts.our_user_lacks_root
 
     assert await roles() == (False, False)
     assert rpcs(cluster.members[0], "HashKV", "OutOfRange") == 0

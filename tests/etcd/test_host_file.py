@@ -232,7 +232,7 @@ def test_a_file_is_read_beside_its_etcd_and_again_if_that_has_rewritten_it(runni
     # The values no longer fit into the old pages. Otherwise those can form a whole tree again, by chance.
     meddler = Meddler(monkeypatch, lambda: rewrite(running, size=400_000), 1)
     facts = facts_of_member(running.members[0].db_file, ObjectReader(Keyspace()), None)
-    assert (meddler.readings, facts.file_fault, facts.largest[0].objects) == (2, "", 20)
+    assert (meddler.readings, facts.file_fault, facts.largest_groups[0].objects) == (2, "", 20)
 
 
 def test_a_replaced_file_is_read_again_and_then_refused(running, monkeypatch):

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import DeleteOp, PutOp
@@ -85,8 +85,8 @@ async def examine(cluster, workload, meanwhile=None):
         object_reader = ObjectReader(Keyspace())
         reader = ContentsReader(member, status.db_size_in_use, object_reader, HOUR, [], link)
         history = SimpleNamespace(compacted_revision=compacted, revision=status.header.revision)
-        facts = await reader.add_to(Facts(members=()), history, None)
-    return workload.verdict(facts.rewritten), " ".join(reader.unknown)
+        facts = await reader.add_to(DiagnosisFacts(members=()), history, None)
+    return workload.verdict(facts.most_history_groups), " ".join(reader.unknown)
 
 
 @pytest.mark.usefixtures("without_haste")

@@ -1,7 +1,7 @@
-"""Defines the data of a diagnosis: the `Facts` that it starts from, and the findings that it ends with.
+"""Defines the data of a diagnosis: the `DiagnosisFacts` that it starts from, and the findings that it ends with.
 
-An examination fills the `Facts`. `conclusions.py` derives each `Finding` from them, with a `State`, the
-`Evidence` for its cause, and the advised `Step`s. A field that is marked `"shown": False` is left out of the
+An examination fills the `DiagnosisFacts`. `conclusions.py` derives each `Finding` from them, with a `FindingLevel`, the
+`ObjectGroup` for its cause, and the advised `AdviceStep`s. A field that is marked `"shown": False` is left out of the
 JSON output.
 
 *Live* data are the current values, and *old* revisions (the *history*) are what a compaction drops. A *rescue*
@@ -19,10 +19,10 @@ from enum import StrEnum
 from etcdmaint.compression.resources import BUILT_IN_RESOURCES
 from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.diagnosis.model.calls import AdvisedCall
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.model.growth import MemberGrowth
-from etcdmaint.diagnosis.model.pace import Pace
-from etcdmaint.diagnosis.model.route import Route
+from etcdmaint.diagnosis.model.pace import GrowthRates
+from etcdmaint.diagnosis.model.route import CommandBuilder
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
@@ -48,7 +48,7 @@ from etcdmaint.storage.value_faults import FaultGroup, FaultyValues
 _QUOTA_FLAG = "--quota-backend-bytes="
 
 
-class State(StrEnum):
+class FindingLevel(StrEnum):
     """How bad it is, the worst first."""
 
     DAMAGED = "DAMAGED"
@@ -62,7 +62,7 @@ class State(StrEnum):
     """Of a file, which does not tell whether its etcd works: nothing urgent was found."""
 
 
-class Role(StrEnum):
+class StepPurpose(StrEnum):
     """What a step is for. The first six are in the order of a plan, and the others belong to a neighbor."""
 
     DO_NOT = "do not"
@@ -84,7 +84,7 @@ class Role(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Evidence:
+class ObjectGroup:
     """A group of objects that causes a finding: one resource, and perhaps one namespace and writer.
 
     - `resource`: a Kubernetes resource, or a prefix of another application's keys.
@@ -105,21 +105,25 @@ class Evidence:
     """Whether `objects` counts only those of a sample."""
     other_writers: tuple[str, ...] = ()
     """Those that often wrote in the same second as `writer`, so that the writes may be theirs."""
-    kin: Subgroup | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    subgroup: Subgroup | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
     """The subgroup with most of their bytes: objects that share an owner, a finished phase or a name prefix."""
     may_have_finalizers: bool = field(
         default=True, compare=False, repr=False, metadata={"shown": False}
     )
     """False if a sample has shown that nine tenths of them have none."""
-    disposal: DisposableShare | None = field(
+    purge_sample: DisposableShare | None = field(
         default=None, compare=False, repr=False, metadata={"shown": False}
     )
     """How much of the group a sample has shown to be disposable; None without one."""
-    runs: WorkflowRuns | None = field(
+    workflow_runs: WorkflowRuns | None = field(
         default=None, compare=False, repr=False, metadata={"shown": False}
     )
     """The runs of Argo or Tekton that most of their bytes are, or belong to."""
-    is_deleted: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    is_left_by_deletion: bool = field(
+        default=False, compare=False, repr=False, metadata={"shown": False}
+    )
     """Whether a deletion has left most of these old revisions. The `writer` only wrote them long before."""
     has_many_writers: bool = field(
         default=False, compare=False, repr=False, metadata={"shown": False}
@@ -127,17 +131,17 @@ class Evidence:
     """Whether it sums up many small writers, such as the nodes that renew their Leases."""
 
     @property
-    def who(self) -> str:
+    def writer_names(self) -> str:
         """The writer, in words."""
         return " or ".join(sorted((self.writer, *self.other_writers)))
 
     @property
-    def is_of_helm(self) -> bool:
+    def are_helm_release_secrets(self) -> bool:
         """Whether these are Helm's Secrets, of which it keeps one for each revision of a release."""
         return self.resource.rpartition("/")[2] == "secrets" and self.writer.lower() == "helm"
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         """Their location, as RESOURCE/NAMESPACE/NAME. Another application's key is given whole."""
         if (
             self.name.startswith(self.resource)
@@ -152,15 +156,19 @@ class Evidence:
             f"{self.percent}%{' of a sample' if self.sampled else ''}",
             f"about {format_size(self.bytes)}" if self.bytes else "",
             f"{'at least ' if self.sampled else ''}{self.objects} object{'s' if self.objects > 1 else ''}",
-            "deleted" if self.is_deleted else f"by {self.who}" if self.writer else "",
+            "deleted"
+            if self.is_left_by_deletion
+            else f"by {self.writer_names}"
+            if self.writer
+            else "",
             "by many writers" if self.has_many_writers else "",
-            f"mostly {self.kin.describe('objects')}" if self.kin else "",
+            f"mostly {self.subgroup.describe('objects')}" if self.subgroup else "",
         ]
-        return f"{self.place}: {', '.join(filter(None, parts))}"
+        return f"{self.location}: {', '.join(filter(None, parts))}"
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class AdviceStep:
     """What to do: a sentence, and the command for it, if there is one."""
 
     text: str
@@ -170,17 +178,19 @@ class Step:
     )
     """The command as fields, if its checks can be run in advance."""
     raises_quota: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
-    role: Role = Role.CURE
-    effect: Effect = field(
-        default=Effect.NONE, compare=False, repr=False, metadata={"shown": False}
+    role: StepPurpose = StepPurpose.CURE
+    effect: StepEffect = field(
+        default=StepEffect.NONE, compare=False, repr=False, metadata={"shown": False}
     )
-    gain: int | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    expected_bytes_gained: int | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
     """The bytes that it is expected to free, or to add to the limit; None where that is not known."""
-    tells_of: CheckName | None = field(
+    repeats_check: CheckName | None = field(
         default=None, compare=False, repr=False, metadata={"shown": False}
     )
     """The check whose failure this warning repeats."""
-    through: ClusterIdentity | None = field(
+    kubeconfig_identity: ClusterIdentity | None = field(
         default=None, compare=False, repr=False, metadata={"shown": False}
     )
     """Whose cluster the kubeconfig leads to, if the step changes objects with it and does not verify that."""
@@ -190,12 +200,14 @@ class Step:
 class Finding:
     """One thing that is wrong, or worth knowing: its `summary`, its `cause`, and the `steps` against it."""
 
-    state: State
+    state: FindingLevel
     summary: str
     cause: str = ""
-    evidence: tuple[Evidence, ...] = ()
-    steps: tuple[Step, ...] = ()
-    of_space: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    evidence: tuple[ObjectGroup, ...] = ()
+    steps: tuple[AdviceStep, ...] = ()
+    is_about_space: bool = field(
+        default=False, compare=False, repr=False, metadata={"shown": False}
+    )
     """Whether it is about space, so that the parts of the fullest member's file explain it."""
     check: CheckName | None = field(
         default=None, compare=False, repr=False, metadata={"shown": False}
@@ -204,17 +216,17 @@ class Finding:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Facts:
+class DiagnosisFacts:
     """All that was measured of one etcd. Sizes are in bytes, and times in seconds.
 
-    - `majority`: whether a read that needs a majority was answered; None if that is not known.
+    - `quorum_read_succeeded`: whether a read that needs a majority was answered; None if that is not known.
     - `file_fault`: what of a database file is missing or damaged.
-    - `live`: the size of all current keys and values; None if they were not counted.
-    - `largest`: the largest groups of live data.
-    - `rewritten`: the groups with the most bytes of old revisions.
+    - `live_bytes`: the size of all current keys and values; None if they were not counted.
+    - `largest_groups`: the largest groups of live data.
+    - `most_history_groups`: the groups with the most bytes of old revisions.
     - `writers`: the groups with the most writes in the last seconds, of all `writes_per_second`.
-    - `full_in`: the time until the quota is reached. `full_by` says in words what that rests on.
-    - `never_compacted`: the number of revisions, if none was ever dropped; else 0.
+    - `seconds_until_full`: the time until the quota is reached. `forecast_basis` says in words what that rests on.
+    - `revisions_if_never_compacted`: the number of revisions, if none was ever dropped; else 0.
     - `flags`: the flags that lead a command to this etcd.
     - `storage_prefix`: where Kubernetes' keys are; "" if a command needs no flag for that.
     - `unknown`: a line for each thing that could not be found out.
@@ -222,45 +234,45 @@ class Facts:
     """
 
     members: tuple[MemberReport, ...]
-    majority: bool | None = None
+    quorum_read_succeeded: bool | None = None
     file_fault: str = ""
     alarms: frozenset[AlarmKind] = frozenset()
-    live: int | None = None
-    largest: tuple[Evidence, ...] = ()
-    rewritten: tuple[Evidence, ...] = ()
-    writers: tuple[Evidence, ...] = ()
+    live_bytes: int | None = None
+    largest_groups: tuple[ObjectGroup, ...] = ()
+    most_history_groups: tuple[ObjectGroup, ...] = ()
+    writers: tuple[ObjectGroup, ...] = ()
     writes_per_second: float = 0.0
     bytes_per_second: float = 0.0
-    full_in: float | None = None
-    full_by: str = ""
+    seconds_until_full: float | None = None
+    forecast_basis: str = ""
     compacted_seconds_ago: float | None = None
-    never_compacted: int = 0
+    revisions_if_never_compacted: int = 0
     flags: str = ""
     storage_prefix: str = ""
     unknown: tuple[str, ...] = ()
     checks: tuple[Check, ...] = ()
     armed_alarms: tuple[ArmedAlarm, ...] = ()
     differences: tuple[Difference, ...] = ()
-    old: int | None = None
-    """Bytes of old revisions. If this is None, the sum of `rewritten` counts."""
-    other: Mapping[str, int] = field(default_factory=dict)
+    history_bytes: int | None = None
+    """Bytes of old revisions. If this is None, the sum of `most_history_groups` counts."""
+    non_key_bytes: Mapping[str, int] = field(default_factory=dict)
     """Bytes of what etcd stores apart from keys, such as leases, by name."""
-    slack: int = 0
+    page_slack_bytes: int = 0
     """Bytes of partly filled pages. Only a file shows them."""
     just_compacted: bool = False
     """Whether next to nothing was written after the revision of the last compaction."""
     leases: int = 0
-    growing: tuple[Evidence, ...] = ()
+    most_written_groups: tuple[ObjectGroup, ...] = ()
     """The groups with the most written bytes in the last seconds."""
-    rewriting: bool = False
+    writes_are_mostly_updates: bool = False
     """Whether most of what is written now replaces values, and so becomes history."""
-    subtrees: frozenset[str] = frozenset()
-    """Those of `largest` that are no Kubernetes resources."""
-    kubernetes: bool = False
-    stored: tuple[Evidence, ...] = ()
+    non_kubernetes_prefixes: frozenset[str] = frozenset()
+    """Those of `largest_groups` that are no Kubernetes resources."""
+    is_kubernetes: bool = False
+    stored: tuple[ObjectGroup, ...] = ()
     """All live data, by resource and namespace."""
-    estimated: bool = False
-    """Whether `live` and `stored` come from a sample."""
+    live_bytes_are_sampled: bool = False
+    """Whether `live_bytes` and `stored` come from a sample."""
     deep: bool = False
     """Whether the members' checksums were to be compared, as with --deep."""
     run_flags: tuple[str, ...] = ()
@@ -270,33 +282,33 @@ class Facts:
     gateways: int = 0
     frames: Mapping[str, int] = field(default_factory=dict)
     """How many unencrypted values of each resource a file holds compressed."""
-    framed: Mapping[str, bool] = field(default_factory=dict)
+    frame_encrypted_by_resource: Mapping[str, bool] = field(default_factory=dict)
     """The resources in which a compressed value was met, and whether such a value is also encrypted."""
     unreadable: str = ""
     """Which running API server cannot read which of them."""
-    live_range: ByteRange | None = None
-    """The low and the high end of `live`; None where it is exact."""
+    live_bytes_range: ByteRange | None = None
+    """The low and the high end of `live_bytes`; None where it is exact."""
     value_faults: Mapping[FaultGroup, FaultyValues] = field(default_factory=dict)
     file: MemberFiles | None = None
     """What a file tells of its member; None for a running etcd."""
     loads: tuple[tuple[CheckName, str, Load], ...] = ()
     """A symptom, a member's name, and a load there that could cause it."""
-    brake_policy: bool | None = None
+    has_brake_policy: bool | None = None
     """Whether this etcd holds the admission policy for brakes; None where no brake could be set."""
-    pace: Pace | None = None
+    growth_rates: GrowthRates | None = None
     """How fast live data and history grow."""
     unknown_sizes: tuple[str, ...] = ()
     """Which of "volume" and "memory" quota protection would not know of the members' hosts."""
-    protected: bool | None = False
+    has_quota_protection: bool | None = False
     """Whether quota protection was set up; None if it has run once, and may have ended."""
     connection: str = ""
     """The NAMESPACE/NAME of the EtcdConnection that was given, whose `defrag_policy` is known then."""
     defrag_policy: str = ""
     policy_reports: tuple[str, ...] = ()
     """What each EtcdDefragPolicy of that connection says of itself."""
-    strays: tuple[str, ...] = ()
+    stray_endpoints: tuple[str, ...] = ()
     """The given endpoints that belong to no member."""
-    restarted: tuple[str, ...] = ()
+    just_restarted_members: tuple[str, ...] = ()
     """The members that have started in the last minutes, and have taken next to no writes since."""
     has_leader: bool = False
     """Whether a member that answers follows a leader, and so a majority may run."""
@@ -307,38 +319,38 @@ class Facts:
     growth: Mapping[str, MemberGrowth] = field(default_factory=dict)
     obstacles: Mapping[AdvisedCall, str] = field(default_factory=dict)
     """What the checks of an advised command have against it, in a sentence."""
-    failed_copies: frozenset[int] = frozenset()
+    member_ids_filled_by_defrag: frozenset[int] = frozenset()
     """The members whose last defragmentation by the operator has filled their disk."""
-    directory_disk: MeasuredDisk | None = None
+    data_directory_disk: MeasuredDisk | None = None
     """The volume that holds the `file`, if that is in a data directory. It may be a copy, on any host."""
-    other_files: Mapping[str, int] = field(default_factory=dict)
+    other_files_bytes: Mapping[str, int] = field(default_factory=dict)
     """The bytes that files other than etcd's take of a member's volume, where that was measured."""
     profile: str = ""
     """The installer whose files lead to this etcd."""
-    ticket_held: bool = False
+    rescue_lock_is_held: bool = False
     """Whether a client holds the lock that a rescue takes under NOSPACE."""
-    compacted_early_ago: float | None = None
+    seconds_since_early_compaction: float | None = None
     """The seconds since the operator's quota protection last compacted early."""
     undeletable: Undeletable | None = None
-    """What keeps the first of `largest` from being deleted."""
-    next_fill: str = ""
+    """What keeps the first of `largest_groups` from being deleted."""
+    refill_risk: str = ""
     """Under NOSPACE: why another fill of the quota may overload a member, as the end of a sentence."""
     raised_quota: int = 0
     """The quota that an earlier step has set, for the steps after it."""
-    held: bool = False
+    protection_is_on_hold: bool = False
     """Whether quota protection leaves NOSPACE armed, because the members have no room for more raft log."""
     etcdctl_variables: frozenset[str] = frozenset()
     """The names of the ETCDCTL_ variables that are set."""
     has_operator: bool = False
     """Whether etcdmaint's operator is installed in the Kubernetes of this etcd."""
-    rescuing: str = ""
+    sign_of_running_rescue: str = ""
     """What suggests that a rescue is running, in a sentence."""
     has_helm: bool = False
     """Whether a Secret of a Helm release was seen."""
     slow_disk: Slowness | None = None
     reported: tuple[str, ...] = ()
     """What the operator has found about the cause, in sentences."""
-    flood_reported: bool = False
+    only_operator_sees_flood: bool = False
     """Whether the operator sees live data grow, although the watched writes did not show it."""
     api_flags: tuple[str, ...] = ()
     """The given --kubeconfig and --context."""
@@ -348,7 +360,7 @@ class Facts:
     """NAMESPACE/NAME, with --statefulset."""
     identity: ClusterIdentity = ClusterIdentity.UNKNOWN
     """Whose cluster a command reaches with `api_flags` and `host_kubeconfig`."""
-    flood: Evidence | None = None
+    flood: ObjectGroup | None = None
     """The source of the flood that the operator sees. It has names, and no figures to show."""
     pinning_flags: tuple[str, ...] = ()
     """The default kubeconfig and context, if they have led to this etcd. Another terminal may have others."""
@@ -357,40 +369,40 @@ class Facts:
     api_servers_down: bool = False
     """Whether etcd shows that the API servers have stopped renewing their Leases."""
     deletable_in_etcd: Mapping[str, str] = field(default_factory=dict)
-    """The resources of `largest` that may be deleted past the API server, each with its storage prefix."""
+    """The resources of `largest_groups` that may be deleted past the API server, each with its storage prefix."""
     round_trip: float = 0.0
     """The seconds from here to the member that was read, and back."""
     installer: EtcdInstaller | None = None
     """Where the `profile` keeps this etcd's settings, if that is known."""
     copy_is_too_large: bool = False
     """Whether `defrag` would skip a member as it is now, for a lack of time or of room on its disk."""
-    only_announced: bool = False
+    compaction_only_announced: bool = False
     """Whether compact_rev_key announces a revision that is not compacted."""
-    may_lack_root: bool = False
+    compactor_may_lack_root: bool = False
     """Whether history stays that a client should compact, and etcd shows a sign of users."""
-    is_denied: bool = False
+    our_user_lacks_root: bool = False
     """Whether history stays, and etcd has denied our own user a call that needs the role root."""
     turns: tuple[PastTurn, ...] = ()
     """The recent defragmentations that runs have recorded in this etcd."""
-    unexplained_rate: float = 0.0
+    unexplained_bytes_per_second: float = 0.0
     """The bytes that etcd took in a second, if the watched writes explain little of them; else 0.
 
-    `growing` is then empty, since the writers that were seen are not the cause.
+    `most_written_groups` is then empty, since the writers that were seen are not the cause.
     """
     live_sample: LiveSample | None = field(default=None, compare=False, repr=False)
-    """The sample behind `live`. The checks of the advised commands use it: another would hold up writes."""
+    """The sample behind `live_bytes`. The checks of the advised commands use it: another would hold up writes."""
     cluster_id: int = 0
     """The ID of a running etcd's cluster; 0 for a file."""
-    old_is_partial: bool = False
-    """Whether `old` leaves out deleted keys, so that all that is not explained may be history."""
+    history_omits_deleted_keys: bool = False
+    """Whether `history_bytes` leaves out deleted keys, so that all that is not explained may be history."""
 
     @property
-    def is_written(self) -> bool:
+    def saw_writes(self) -> bool:
         """Whether clients wrote during the watch, even if it is not known who wrote most."""
-        return bool(self.growing or self.unexplained_rate)
+        return bool(self.most_written_groups or self.unexplained_bytes_per_second)
 
     @property
-    def is_stopped(self) -> bool:
+    def is_stopped_members_file(self) -> bool:
         """Whether these are a member's own files. A snapshot has a checksum, and its etcd runs."""
         return self.file is not None and not self.file.has_checksum
 
@@ -400,12 +412,12 @@ class Facts:
         return [member for member in self.members if member.role != "learner"]
 
     @property
-    def silent(self) -> list[MemberReport]:
+    def unreachable_voters(self) -> list[MemberReport]:
         """The voters that do not answer, although nothing defragments them."""
         return [member for member in self.voters if member.error and not member.defragmenting]
 
     @property
-    def measured(self) -> tuple[MemberReport, ...]:
+    def members_with_sizes(self) -> tuple[MemberReport, ...]:
         """The members that have reported their sizes, the largest file first."""
         with_size = (member for member in self.members if member.db_size is not None)
         return tuple(sorted(with_size, key=lambda member: -(member.db_size or 0)))
@@ -413,21 +425,21 @@ class Facts:
     @property
     def fullest(self) -> MemberReport | None:
         """The member that is nearest to its quota."""
-        return max(self.measured, key=lambda member: member.usage, default=None)
+        return max(self.members_with_sizes, key=lambda member: member.usage, default=None)
 
     @property
-    def accept_down(self) -> list[str]:
+    def accept_down_flags(self) -> list[str]:
         """The flags to go on without the silent members; none if one of them is known to run."""
-        return [f"--accept-down={name}" for name in self.down]
+        return [f"--accept-down={name}" for name in self.members_accepted_as_down]
 
     @property
-    def down(self) -> tuple[str, ...]:
+    def members_accepted_as_down(self) -> tuple[str, ...]:
         """The names of the members that do not answer, if a command may go on without them.
 
         It may not if one of them is known to run, or if half of the voters do not answer.
         """
         missing = [each for each in self.members if each.error and not each.defragmenting]
-        if 2 * len(self.silent) >= len(self.voters) or not all(
+        if 2 * len(self.unreachable_voters) >= len(self.voters) or not all(
             each.may_be_down for each in missing
         ):
             return ()
@@ -437,20 +449,20 @@ class Facts:
         """How a member has grown during the diagnosis."""
         return self.growth.get(member.name, MemberGrowth())
 
-    def file_growth(self, within: float = math.inf) -> str:
+    def describe_file_growth(self, within: float = math.inf) -> str:
         """Return a blank and a sentence on the first growing file to be full `within` that time, or ""."""
-        grown = [(each.full_in, name) for name, each in self.growth.items() if each.file]
+        grown = [(each.seconds_until_full, name) for name, each in self.growth.items() if each.file]
         full_in, name = min(grown, default=(math.inf, ""))
         return f" {name}'s {self.growth[name]}." if full_in < within else ""
 
-    def armed(self, kind: AlarmKind) -> str:
+    def describe_alarm(self, kind: AlarmKind) -> str:
         """Say that an alarm is armed, and for whom."""
         owners = ", ".join(each.owner for each in self.armed_alarms if each.alarm is kind)
         return f"the alarm {kind} is armed" + (f" for {owners}" if owners else "")
 
     @property
-    def route(self) -> Route:
-        """The `Route` that adds this cluster's flags to a command."""
+    def command_builder(self) -> CommandBuilder:
+        """The `CommandBuilder` that adds this cluster's flags to a command."""
         # The cluster that runs etcd's Pods is rarely the one that stores its objects in this etcd.
         is_hosted = self.statefulset and self.identity is ClusterIdentity.UNKNOWN
         differing_ids = {each for difference in self.differences for each in difference.member_ids}
@@ -458,7 +470,7 @@ class Facts:
             each for each in self.voters if not (each.error or each.member_id in differing_ids)
         )
         raised = f"{_QUOTA_FLAG}{self.raised_quota}"
-        return Route(
+        return CommandBuilder(
             flags=self.flags,
             run_flags=tuple(
                 raised if self.raised_quota and each.startswith(_QUOTA_FLAG) else each
@@ -477,9 +489,11 @@ class Facts:
 
     def command(self, *words: str) -> str:
         """Return an etcdmaint command for this etcd. The words are quoted, since they can come from objects."""
-        return self.route.etcdmaint(*words)
+        return self.command_builder.etcdmaint(*words)
 
-    def step(self, text: str, call: AdvisedCall, role: Role = Role.CURE) -> Step:
+    def step(
+        self, text: str, call: AdvisedCall, role: StepPurpose = StepPurpose.CURE
+    ) -> AdviceStep:
         """Return a step that runs `defrag` or `rescue` on this etcd."""
         command = self.command(call.verb, *call.run_flags)
-        return Step(text, command, call, role=role, effect=call.effect)
+        return AdviceStep(text, command, call, role=role, effect=call.effect)

@@ -77,7 +77,7 @@ class MemberReport:
     disk: Disk | None = field(default=None, repr=False, metadata={"shown": False})
 
     @property
-    def limit(self) -> int | None:
+    def size_limit_bytes(self) -> int | None:
         """The size of the file at which the quota or the volume ends, whichever is first; None if not known."""
         quota = self.quota if (self.quota or 0) > 0 else None
         return min(
@@ -133,7 +133,7 @@ def _size(size: int | None) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Holder:
+class LockHolderReport:
     """Who holds the cluster's lock, for which run, since when, and which member is in flight."""
 
     holder: str
@@ -155,7 +155,7 @@ class ClusterSummary:
     cluster_id: int
     members: tuple[MemberReport, ...]
     alarms: tuple[AlarmKind, ...]
-    lock: Holder | None
+    lock: LockHolderReport | None
     lock_error: str | None
     read_error: str | None
     history: History | None
@@ -233,7 +233,7 @@ def summarize(
     holder = None
     if lock is not None and not isinstance(lock, EtcdError):
         value = lock.value
-        holder = Holder(value.holder, value.run, value.since, value.member)
+        holder = LockHolderReport(value.holder, value.run, value.since, value.member)
     return ClusterSummary(
         cluster_id=survey.cluster_id,
         members=tuple(

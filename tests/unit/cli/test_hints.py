@@ -11,8 +11,8 @@ from etcdmaint.cli.defrag.outcome import for_wrong_name
 from etcdmaint.cli.defrag.refusals import NEXT_STEPS, next_step
 from etcdmaint.cli.exits import advice_for, sentence
 from etcdmaint.cli.source_flag_advice import another_user_advice, remember_source_flags
-from etcdmaint.diagnosis.facts import Facts
-from etcdmaint.diagnosis.findings.members import silent
+from etcdmaint.diagnosis.facts import DiagnosisFacts
+from etcdmaint.diagnosis.findings.members import unreachable_member_findings
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE, UnreachableReason
@@ -128,7 +128,9 @@ def test_the_plan_for_a_silent_member_follows_the_way(refused, way):
         member = MemberReport(
             name="m", member_id=1, role=None, error="silent", unreachable=why, alarms=(), **unknown
         )
-        (finding,) = silent(Facts(members=(member,), **{way[2:]: VALUES[way]}))
+        (finding,) = unreachable_member_findings(
+            DiagnosisFacts(members=(member,), **{way[2:]: VALUES[way]})
+        )
         assert not refused(" ".join(step.text for step in finding.steps), "diagnose", way)
 
 

@@ -6,14 +6,14 @@ from dataclasses import replace
 from typing import Any
 
 from etcdmaint.cli.diagnosis.report import Diagnosis, conclude
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.identity import ClusterIdentity
 
 MIB = 1 << 20
 FLAGS = "--profile=kubeadm"
-EVENTS = Evidence("events", "default", "pod.*", "acme-scaler", 9000, 40 * MIB, 90)
+EVENTS = ObjectGroup("events", "default", "pod.*", "acme-scaler", 9000, 40 * MIB, 90)
 _USUAL = {"m1": (24, 16, 1536, "3.6.8"), "m2": (18, 14, 4096, "3.7.3")}
 
 
@@ -56,7 +56,7 @@ def down(name: str) -> MemberReport:
 def diagnosed(*members: MemberReport, **facts: Any) -> Diagnosis:
     """With flags that lead to this etcd, and to its own cluster."""
     facts = {"identity": ClusterIdentity.OWN} | facts
-    return conclude(Facts(members=members or (member(),), flags=FLAGS, **facts), 1.0)
+    return conclude(DiagnosisFacts(members=members or (member(),), flags=FLAGS, **facts), 1.0)
 
 
 def commands(diagnosis: Diagnosis) -> list[str]:
@@ -71,4 +71,10 @@ FULL = frozenset({AlarmKind.NOSPACE})
 def etcd(size, in_use, live, old, **facts):
     """Three members that are alike; sizes in MiB."""
     members = tuple(replace(member(f"etcd-{n}", size, in_use), member_id=n + 1) for n in range(3))
-    return Facts(members=members, majority=True, live=live * MIB, old=old * MIB, **facts)
+    return DiagnosisFacts(
+        members=members,
+        quorum_read_succeeded=True,
+        live_bytes=live * MIB,
+        history_bytes=old * MIB,
+        **facts,
+    )

@@ -3,7 +3,7 @@
 from etcdmaint.compaction.manual import History
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.time_left import time_left
-from etcdmaint.diagnosis.model.pace import GrowthSigns, TurnoverActivity, pace_of
+from etcdmaint.diagnosis.model.pace import GrowthSigns, TurnoverActivity, estimate_growth_rates
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
@@ -47,12 +47,12 @@ def seen(
     )  # fmt: skip
     signs = GrowthSigns(
         before=metrics, after=metrics, at=NOW, live=500 * MIB, old=old * MIB, kubernetes=kubernetes,
-        may_be_protected=facts.get("protected", False) is not False,
+        may_be_protected=facts.get("has_quota_protection", False) is not False,
     )  # fmt: skip
-    pace = pace_of(report, now, signs)
+    pace = estimate_growth_rates(report, now, signs)
     full_in, full_by = time_left(report, pace, 5)
     found = diagnosed(
-        etcd, pace=pace, full_in=full_in, full_by=full_by, live=500 * MIB, old=old * MIB,
-        growing=(EVENTS,), rewriting=True, kubernetes=kubernetes, **facts,
+        etcd, growth_rates=pace, seconds_until_full=full_in, forecast_basis=full_by, live_bytes=500 * MIB, history_bytes=old * MIB,
+        most_written_groups=(EVENTS,), writes_are_mostly_updates=True, is_kubernetes=kubernetes, **facts,
     )  # fmt: skip
     return found, full_in, " ".join(step.text for each in found.findings for step in each.steps)

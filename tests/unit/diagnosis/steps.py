@@ -1,6 +1,6 @@
 """Every kind of step that `diagnose` and `rescue` can print: where a test follows it, or why none can.
 
-A key names a function or a constant that makes steps, and has one entry for each `Step` in it.
+A key names a function or a constant that makes steps, and has one entry for each `AdviceStep` in it.
 """
 
 from functools import partial
@@ -85,7 +85,7 @@ STEPS = {
         LOOK,
         Followed("test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that"),
     ],
-    "defrag_steps.sparing_leases": [
+    "defrag_steps.adapt_to_leader_transfer": [
         "It states a cost of the next step, so there is nothing to carry out.",
         *[Followed("test_the_advice_of_diagnose_keeps_the_leader")] * 2,
     ],
@@ -94,8 +94,8 @@ STEPS = {
     ],
     "membership.distant_leader_findings": [NETWORK],
     "membership.stray_endpoint_findings": [removed("leave it out"), removed("To bring it back")],
-    "brake.brake_now": [WARNING, flood("helm upgrade"), flood("etcdmaint brake")],
-    "brake.brake_in_rescue": [flood("rescue --brake")],
+    "brake.brake_steps": [WARNING, flood("helm upgrade"), flood("etcdmaint brake")],
+    "brake.rescue_with_brake_steps": [flood("rescue --brake")],
     "conclusions._failed_checks": ["See TABLES."],
     "conclusions._GIVE_ROOT": [
         Followed("test_a_denied_user_gets_the_role_root_and_then_compacts", "the role root")
@@ -111,24 +111,24 @@ STEPS = {
     "files._FIND_LOG": [Followed("test_a_member_whose_log_is_elsewhere_is_not_sent_to_a_restore")],
     "files._LOG_IS_LOST": [WARNING],
     "files._ways_out": [Followed("test_a_member_with_a_damaged_log_is_replaced", "member remove")],
-    "files.of_directory": [removed("If it is needed")],
-    "files.of_wrong_owner": [Followed("test_a_file_that_root_has_left_is_named_and_given_back")],
+    "files.intact_directory_findings": [removed("If it is needed")],
+    "files.wrong_owner_finding": [Followed("test_a_file_that_root_has_left_is_named_and_given_back")],
     "fragmentation._UNSAFE": [unsafe("accept that")],
-    "fragmentation.unsafe_warning": ["To upgrade is the step of KnownDefects, which is followed."],
-    "fragmentation.fragmented": [Followed("test_free_pages")],
-    "defrag_steps.shrink_learners": [
+    "fragmentation.unsafe_release_warnings": ["To upgrade is the step of KnownDefects, which is followed."],
+    "fragmentation.fragmentation_findings": [Followed("test_free_pages")],
+    "defrag_steps.shrink_learner_steps": [
         learner("etcdutl defrag"),
         Followed("test_a_learner_is_promoted_and_then_defragmented", "defrag --member"),
     ],
-    "gateways.at_risk": [FRAMES, FRAMES],
+    "gateways.compression_risk_findings": [FRAMES, FRAMES],
     "gateways._make_readable": [NO_READER, NO_READER],
-    "gateways.in_use": [FRAMES],
-    "gateways.in_file": [FRAMES],
+    "gateways.compression_in_use_findings": [FRAMES],
+    "gateways.compressed_file_findings": [FRAMES],
     "majority._API_SERVERS": ["The scenes that lose a majority have no API server."],
-    "majority.WAYS_OUT": [
+    "majority.LOST_MAJORITY_STEPS": [
         majority("stop all members"), UNSTARTED, majority("Or restore"), majority("again empty"),
     ],
-    "majority.serves_nothing": [AGAIN, LOOK, majority("Start each missing member")],
+    "majority.hanging_endpoints_finding": [AGAIN, LOOK, majority("Start each missing member")],
     "members._REJOIN": [anew("Remove it from the right cluster")],
     "members._OWN_ADDRESS": [address("its own --advertise-client-urls")],
     "members._OPEN_FILES": [
@@ -137,18 +137,18 @@ STEPS = {
     "members._SLOW_LOGIN": [Followed("test_a_slow_login_gets_the_command_timeout"), LOOK],
     "members._RESTARTS": [LOOK],
     "members._CHANGE_NOTHING": [WARNING],
-    "members.damaged": [
+    "members.damage_findings": [
         DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"), only_member("another backup"),
     ],
-    "members.not_connected": [anew("only the endpoints of one"), STOPPED, only_member("does not start")],
-    "members.silent": [EXPIRED, LOOK, waiting("Wait for etcd")],
+    "members.connection_failure_finding": [anew("only the endpoints of one"), STOPPED, only_member("does not start")],
+    "members.unreachable_member_findings": [EXPIRED, LOOK, waiting("Wait for etcd")],
     "members._after_return": [Followed("test_a_member_that_has_missed_the_rescue_is_defragmented")],
     "members._while_missing": [LOOK, down("defrag --accept-down")],
     "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._step": ["See TABLES."],
     "overload._unexplained": [LOOK],
-    "slow_disk.slow_now": [MACHINE],
-    "slow_disk.slow_earlier": [MACHINE],
+    "slow_disk.slow_disk_findings": [MACHINE],
+    "slow_disk.past_slow_disk_findings": [MACHINE],
     "causes._RESCUE_AGAIN": [AGAIN],
     "space_steps._IS_IT_A_BURST": [AGAIN],
     "rescue_steps._PROBE": [down("Change the probe")],
@@ -172,18 +172,18 @@ STEPS = {
         plain("--data-dir=DIR"),
         plain("Add --endpoints"),
     ],
-    "host_steps._LOST_HOSTS": ["It links the runbook whose steps are majority.WAYS_OUT."],
+    "host_steps._LOST_HOSTS": ["It links the runbook whose steps are majority.LOST_MAJORITY_STEPS."],
     "host_steps._ask_others": ["It needs a second host, and the tests imitate only one."],
     "host_steps._start": [Followed("test_a_full_member_of_kubeadm_is_started_and_rescued")],
     "host_steps._free_disk": [MACHINE],
     "host_steps._raise_quota": [LARGER, LARGER, "It is the two steps before it."],
     "host_steps._start_with_room": [SERVICE, AGAIN, AGAIN],
     "host_steps._rescue_if_armed": [LARGER],
-    "rescue_steps.without_alarm": [Followed("test_a_full_k3s_without_an_alarm_keeps_its_quota_too")],
+    "rescue_steps.note_if_alarm_is_not_stored": [Followed("test_a_full_k3s_without_an_alarm_keeps_its_quota_too")],
     "host_steps._remove_cause": [AGAIN],
     "host_steps._keep_quota": [SERVICE, KEPT, SERVICE, SERVICE],
     "host_steps._make_room": [KEPT, AGAIN],
-    "stopped_pods.crash_looping": [
+    "stopped_pods.crash_loop_finding": [
         Followed("test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middle"),
         LOOK,
     ],
@@ -194,18 +194,18 @@ STEPS = {
         STOPPED,
     ],
     "reclaim._defragmentation": [learner("etcdmaint defrag")],
-    "space_steps.while_writable": [leak("etcdmaint top")],
+    "space_steps.steps_while_writable": [leak("etcdmaint top")],
     "reclaim._rescue_without_alarm": [
         Followed("test_a_file_beyond_its_quota_without_an_alarm_gets_a_rescue_that_works")
     ],
     "reclaim.compact_once_step": [AGAIN, HISTORY],
     "snapshots.steps_to_end_snapshot": [backup("stop the backup"), AGAIN],
-    "members.before_restart": ["It says why the step before it comes first."],
+    "members.steps_before_restart": ["It says why the step before it comes first."],
     "causes._READ_SNAPSHOT": [
         Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them")
     ],
     "across._with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
-    "facts.Facts": ["Its callers are listed."],
+    "facts.DiagnosisFacts": ["Its callers are listed."],
     "writers.stop_before_rescue": ["It is the next step, before the rescue."] * 3,
     "writers.stop_while_full": [CLIENT, CLIENT],
     "writers.stop_writer_step": [
@@ -225,16 +225,16 @@ STEPS = {
         Followed("test_objects_that_wait_for_a_finalizer_are_released"),
     ],
     "volume._WAIT_FOR_ROOM": [WARNING],
-    "volume.taken_by_others": [MACHINE],
+    "volume.other_files_finding": [MACHINE],
     "volume._AGAIN": [AGAIN],
     "volume._CANNOT_GROW": [MACHINE],
     "volume._enlarge": [volume("Enlarge the volume")],
     "volume._delete_leftovers": [volume("Delete .*db.tmp")],
-    "volume.after_failed_copy": ["It joins the two steps above, which are followed."],
+    "volume.add_steps_after_failed_defrag": ["It joins the two steps above, which are followed."],
     "volume.data_directory_findings": [
         "It is _volume._delete_leftovers for a member that has stopped.", MACHINE,
     ],
-    "volume.on_full_directory": [MACHINE],
+    "volume.add_step_for_full_directory": [MACHINE],
     "values._KEEP": [WARNING],
     "values._SAME_FILE": [LOOK],
     "values._rewrite": [unreadable("write every object again")],

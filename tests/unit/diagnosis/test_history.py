@@ -8,23 +8,27 @@ import pytest
 
 from etcdmaint.cli.diagnosis.html_report import render
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.diagnosis.facts import Evidence, Role, State
-from etcdmaint.diagnosis.model.pace import HOUR, Pace, RetentionEstimate
+from etcdmaint.diagnosis.facts import FindingLevel, ObjectGroup, StepPurpose
+from etcdmaint.diagnosis.model.pace import HOUR, GrowthRates, RetentionEstimate
 from etcdmaint.health.check_result import CheckName
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, etcd
 from tests.unit.diagnosis.volumes import on
 from tests.unit.health.volumes import volume
 
-READINGS = Evidence("/gauges/", "", "/gauges/host-*", "", 60, 1160 * MIB, 100)
-REPORTS = Evidence("reports.example.com", "policy", "report-*", "warden", 40, 60 * MIB, 85)
-A_WEEK = RetentionEstimate(168 * HOUR, 169 * HOUR, "it is compacted about every 1h", regular=True)
+READINGS = ObjectGroup("/gauges/", "", "/gauges/host-*", "", 60, 1160 * MIB, 100)
+REPORTS = ObjectGroup("reports.example.com", "policy", "report-*", "warden", 40, 60 * MIB, 85)
+A_WEEK = RetentionEstimate(
+    168 * HOUR, 169 * HOUR, "it is compacted about every 1h", is_regular=True
+)
 
 
-def pace(rate, kept):
-    return Pace(878 * MIB, 0, rate, 1160 * MIB, kept)
+def growth_rates(rate, kept):
+    return GrowthRates(878 * MIB, 0, rate, 1160 * MIB, kept)
 
 
-KEPT_ON_PURPOSE = etcd(1780, 1170, 10, 1160, rewritten=(READINGS,), pace=pace(2000, A_WEEK))
+KEPT_ON_PURPOSE = etcd(
+    1780, 1170, 10, 1160, most_history_groups=(READINGS,), growth_rates=growth_rates(2000, A_WEEK)
+)
 
 
 def verbs(facts):
@@ -34,7 +38,7 @@ def verbs(facts):
 
 def test_a_week_of_history_stays_if_a_defragmentation_makes_room():
     found = conclude(KEPT_ON_PURPOSE, 1.0)
-    assert found.state is State.AT_RISK
+    assert found.state is FindingLevel.AT_RISK
     assert found.findings[0].cause.startswith("free pages and old revisions.")
     assert found.plan.steps[0].command == "etcdmaint defrag"
     assert not re.search("etcdmaint compact|retention|quota-backend|writes", str(found.plan.steps))
@@ -45,19 +49,26 @@ def test_a_week_of_history_stays_if_a_defragmentation_makes_room():
     [
         {"members": (on(volume(free=900), 1780, 1170),)},
         {"copy_is_too_large": True},
-        {"kubernetes": True},
-        {"never_compacted": 900_000},
-        {"pace": pace(MIB // 8, RetentionEstimate(0, 4 * HOUR, "its last compaction was 2h ago"))},
+        {"is_kubernetes": True},
+        {"revisions_if_never_compacted": 900_000},
+        {
+            "growth_rates": growth_rates(
+                MIB // 8, RetentionEstimate(0, 4 * HOUR, "its last compaction was 2h ago")
+            )
+        },
     ],
     ids=["a tight disk", "a tight probe", "controllers", "never compacted", "writes refill it"],
 )
 def test_history_goes_first_where_its_copy_does_harm_or_gains_no_time(change):
-    assert verbs(replace(KEPT_ON_PURPOSE, **{"pace": None} | change)) == ["compact", "defrag"]
+    assert verbs(replace(KEPT_ON_PURPOSE, **{"growth_rates": None} | change)) == [
+        "compact",
+        "defrag",
+    ]
 
 
 @pytest.mark.parametrize(("live", "first"), [(500, "compact"), (1300, "defrag")])
 def test_much_history_goes_first_in_kubernetes_also_if_live_data_alone_blocks_long(live, first):
-    assert verbs(etcd(1850, 1400, live, 1400 - live, kubernetes=True))[0] == first
+    assert verbs(etcd(1850, 1400, live, 1400 - live, is_kubernetes=True))[0] == first
 
 
 def test_the_compaction_of_another_finding_does_not_go_before_it():
@@ -67,7 +78,7 @@ def test_the_compaction_of_another_finding_does_not_go_before_it():
 
 @pytest.mark.parametrize("alarms", [FULL, frozenset()], ids=["full", "nearly full"])
 def test_what_no_key_explains_is_history_if_nothing_was_ever_dropped(alarms):
-    found = conclude(etcd(2040, 2040, 2, 90, never_compacted=9000, alarms=alarms), 1.0)
+    found = conclude(etcd(2040, 2040, 2, 90, revisions_if_never_compacted=9000, alarms=alarms), 1.0)
     assert found.findings[0].cause.startswith("probably old revisions. Nothing has ever compacted")
     assert "--auto-compaction-retention" in str(found.plan.steps)
     assert "snapshot" not in str([part.sections for part in found.plan.parts])
@@ -75,7 +86,11 @@ def test_what_no_key_explains_is_history_if_nothing_was_ever_dropped(alarms):
 
 @pytest.mark.parametrize(("old", "is_sure"), [(1, False), (590, True)])
 def test_a_headline_says_probably_of_history_that_was_not_counted(old, is_sure):
-    summary = conclude(etcd(900, 900, 300, old, never_compacted=90_000), 1.0).findings[0].summary
+    summary = (
+        conclude(etcd(900, 900, 300, old, revisions_if_never_compacted=90_000), 1.0)
+        .findings[0]
+        .summary
+    )
     assert ("history fills it" in summary, "probably" in summary) == (is_sure, not is_sure)
 
 
@@ -84,17 +99,21 @@ def test_a_headline_says_probably_of_history_that_was_not_counted(old, is_sure):
 )  # fmt: skip
 @pytest.mark.parametrize("alarms", [FULL, frozenset()], ids=["full", "nearly full"])
 def test_a_snapshot_is_only_a_detail_after_the_steps_that_make_room(alarms, old, revisions):
-    found = conclude(etcd(2040, 2040, 2, old, never_compacted=revisions, alarms=alarms), 1.0)
+    found = conclude(
+        etcd(2040, 2040, 2, old, revisions_if_never_compacted=revisions, alarms=alarms), 1.0
+    )
     first, *_, last = found.plan.steps
     assert found.findings[0].cause == "not known."
     assert re.match("etcdmaint (rescue|compact)", first.command)
     assert "snapshot" not in str([part.sections for part in found.plan.parts])
-    assert (last.role, "diagnose --file" in last.text) == (Role.DETAIL, True)
+    assert (last.role, "diagnose --file" in last.text) == (StepPurpose.DETAIL, True)
 
 
 @pytest.mark.parametrize("writers", [(), (EVENTS,)], ids=["no writer", "a writer"])
 def test_a_snapshot_is_offered_for_old_revisions_only_if_their_writer_is_not_known(writers):
-    steps = conclude(etcd(2040, 2040, 40, 2000, rewritten=writers, alarms=FULL), 1.0).plan.steps
+    steps = conclude(
+        etcd(2040, 2040, 40, 2000, most_history_groups=writers, alarms=FULL), 1.0
+    ).plan.steps
     assert ("diagnose --file" in str(steps)) == (not writers)
 
 
@@ -106,9 +125,9 @@ def test_a_snapshot_can_wait_if_history_is_gone_already():
 @pytest.mark.parametrize("size", [100, 900], ids=["nothing is wrong", "many free pages"])
 @pytest.mark.parametrize(("live", "old"), [(20, 70), (70, 20)])
 def test_the_writer_of_a_calm_etcd_is_named_if_history_outweighs_live_data(capsys, size, live, old):
-    facts = etcd(size, 90, live, old, rewritten=(REPORTS,))
+    facts = etcd(size, 90, live, old, most_history_groups=(REPORTS,))
     found = conclude(facts, 1.0)
     found.tell(wide=False)
-    assert found.state is State.WORKS
+    assert found.state is FindingLevel.WORKS
     for text in (capsys.readouterr().out, render(found, facts, datetime.now(UTC), of_file=False)):
         assert bool(re.search("Old revisions of reports.*by warden", text)) is (old > live)

@@ -10,7 +10,7 @@ from itertools import accumulate
 
 import pytest
 
-from etcdmaint.diagnosis.facts import State
+from etcdmaint.diagnosis.facts import FindingLevel
 from tests.unit.diagnosis.paces import seen
 
 MINUTE, HOUR, ROOM = 60, 3600, 1548
@@ -89,7 +89,7 @@ def test_history_that_fits_never_gets_a_deadline_and_no_advice_once_it_has_level
         found, full_in, advice = seen(**moment)
         assert full_in is None, moment
         if moment["uptime"] > 0.85 * len(moments):
-            assert (found.state, advice) == (State.WORKS, ""), moment
+            assert (found.state, advice) == (FindingLevel.WORKS, ""), moment
         elif "Stop " in advice:
             assert "Skip these steps" in found.plan.steps[0].warnings[0], moment
 
@@ -100,7 +100,7 @@ def test_history_that_does_not_fit_is_at_risk_and_each_deadline_is_true(shape):
     for moment in looks(moments):
         found, full_in, _ = seen(**moment)
         left = len(moments) + 1 - moment["uptime"]
-        assert found.state is State.AT_RISK, moment
+        assert found.state is FindingLevel.AT_RISK, moment
         if full_in is not None:
             assert left / 2 <= full_in <= 2 * left, moment
             told.append(left)
@@ -149,14 +149,14 @@ def test_a_retention_of_hours_that_fits_gets_no_deadline_and_loses_no_history():
 def test_a_retention_of_hours_is_at_risk_when_the_load_has_risen():
     moments = list(rounds(then(0.01, 0.12, 100 * HOUR), 8 * HOUR, 8 * HOUR, HOUR, 110 * HOUR))
     assert moments[-1]["uptime"] < 104 * HOUR
-    assert {seen(**each)[0].state for each in looks(moments)} == {State.AT_RISK}
+    assert {seen(**each)[0].state for each in looks(moments)} == {FindingLevel.AT_RISK}
 
 
 def test_a_compactor_that_leaves_next_to_nothing_is_no_risk():
     for moment in looks(list(rounds(always(3.5), 10, 5 * MINUTE, 5 * MINUTE, 2 * HOUR))[90:]):
-        assert seen(**moment)[0].state is State.WORKS, moment
+        assert seen(**moment)[0].state is FindingLevel.WORKS, moment
 
 
 def test_an_hourly_job_that_drops_all_history_is_no_risk():
     for moment in looks(list(rounds(always(0.1), 0, HOUR, HOUR, 9 * HOUR))[1080:]):
-        assert seen(**moment)[0].state is State.WORKS, moment
+        assert seen(**moment)[0].state is FindingLevel.WORKS, moment

@@ -11,7 +11,7 @@ from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compression.frame import encode
-from etcdmaint.diagnosis.findings.members import not_connected
+from etcdmaint.diagnosis.findings.members import connection_failure_finding
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, WrongMember
 from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.endpoint import AddressMap
@@ -216,7 +216,9 @@ async def test_diagnose_does_not_take_a_refused_etcd_for_a_member_that_is_down(s
     scene.etcd = Etcd(8, **ELSEWHERE)
     with pytest.raises(ClusterNotHealthy) as refusal:
         await scene.connect()
-    finding = not_connected(refusal.value, way="--connection", leaderless=False, login=False)
+    finding = connection_failure_finding(
+        refusal.value, way="--connection", leaderless=False, login=False
+    )
     assert "birch=http://birch:2380" in finding.cause
     assert not finding.steps
 

@@ -42,8 +42,8 @@ from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import RunRequest
 from etcdmaint.defrag.runner import Runner
 from etcdmaint.diagnosis.conclusions import findings_of
-from etcdmaint.diagnosis.facts import Facts
-from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
+from etcdmaint.diagnosis.facts import DiagnosisFacts
+from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
 from etcdmaint.errors import (
     EtcdError,
     EtcdmaintError,
@@ -72,7 +72,7 @@ class _CopyTooLarge(Exception):
     """A defragmentation would skip a member for what it has in use. The message is the obstacle."""
 
 
-async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
+async def with_obstacles(connection: ConnectionOptions, facts: DiagnosisFacts) -> DiagnosisFacts:
     """Return the facts with the obstacles of the advised commands.
 
     It takes at most twice --command-timeout, plus an allowance for the network's round trips. It takes as long
@@ -83,20 +83,20 @@ async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
     return await _check_new_calls(connection, facts) if facts.copy_is_too_large else facts
 
 
-async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts:
+async def _check_new_calls(connection: ConnectionOptions, facts: DiagnosisFacts) -> DiagnosisFacts:
     """Check, all at once, the advised commands that have no entry in `facts.obstacles` yet.
 
     A check that times out, or that the Kubernetes API fails, adds a sentence to `facts.unknown` instead.
     """
-    # Voters do not answer (`silent`), and there is no majority. The plan then begins with the only remedy.
-    if facts.silent and facts.majority is False:
+    # Voters do not answer (`unreachable_voters`), and there is no majority. The plan then begins with the only remedy.
+    if facts.unreachable_voters and facts.quorum_read_succeeded is False:
         return facts
     calls = {
         step.call: None for finding in findings_of(facts) for step in finding.steps if step.call
     }
     # Another client holds the lock that a rescue takes under NOSPACE. The plan already says to wait for it.
-    if facts.ticket_held:
-        calls = {call: None for call in calls if call.verb is not Verb.RESCUE}
+    if facts.rescue_lock_is_held:
+        calls = {call: None for call in calls if call.verb is not AdvisedCommand.RESCUE}
     checks = _checks(facts.live_sample)
     obstacles = dict(facts.obstacles)
     too_large: set[AdvisedCall] = set()
@@ -111,7 +111,9 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
         call_connection.accept_down(call.accept_down)
         question = f"Whether `{call.verb}` can begin"
         # `is_guest`: the kubeconfig leads to another cluster than this etcd's, so do not ask its API server.
-        checked_call = replace(call, brake=None, resource="") if facts.route.is_guest else call
+        checked_call = (
+            replace(call, brake=None, resource="") if facts.command_builder.is_guest else call
+        )
         try:
             async with asyncio.timeout(
                 RequestPipeline(facts.round_trip).time_limit_for(2 * connection.command_timeout)
@@ -126,7 +128,7 @@ async def _check_new_calls(connection: ConnectionOptions, facts: Facts) -> Facts
             unknown.add(f"{question}: {str(error) or 'its checks take too long'}.")
         except (RunOver, EtcdmaintError) as error:
             if (
-                call.verb is Verb.RESCUE
+                call.verb is AdvisedCommand.RESCUE
                 and error.reason in RESTART_REASONS
                 and await are_pods_restarting()
             ):
@@ -259,7 +261,7 @@ async def _check_brake(connection: ConnectionOptions, call: AdvisedCall) -> str:
     if call.brake and (kubernetes := connection.named_kubernetes):
         from etcdmaint.cli.protection.braking import BrakeRequest
 
-        prefix = "--" if call.verb is Verb.BRAKE else "--brake-"
+        prefix = "--" if call.verb is AdvisedCommand.BRAKE else "--brake-"
         async with kubernetes.api() as api:
             await BrakeRequest(call.brake, 0.0, prefix=prefix).check(api, warn_of_helm=False)
     return ""
@@ -282,13 +284,13 @@ async def _check_lock(connection: ConnectionOptions, _: AdvisedCall) -> str:
 
 def _checks(
     live: LiveSample | None,
-) -> dict[Verb, Callable[[ConnectionOptions, AdvisedCall], Awaitable[str]]]:
+) -> dict[AdvisedCommand, Callable[[ConnectionOptions, AdvisedCall], Awaitable[str]]]:
     """Return the check of each command. Without the diagnosis's sample of `live` data, they take their own."""
     return {
-        Verb.DEFRAG: partial(_check_defrag, live=live),
-        Verb.RESCUE: _check_rescue,
-        Verb.COMPACT: partial(_check_compact, live=live),
-        Verb.BRAKE: _check_brake,
-        Verb.PURGE: _check_purge,
-        Verb.REWRITE: _check_lock,
+        AdvisedCommand.DEFRAG: partial(_check_defrag, live=live),
+        AdvisedCommand.RESCUE: _check_rescue,
+        AdvisedCommand.COMPACT: partial(_check_compact, live=live),
+        AdvisedCommand.BRAKE: _check_brake,
+        AdvisedCommand.PURGE: _check_purge,
+        AdvisedCommand.REWRITE: _check_lock,
     }

@@ -17,7 +17,7 @@ from etcdmaint.cli.exits import missing_package
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.quantities import format_list
@@ -37,16 +37,20 @@ _DECODE_ERRORS: Final = re.compile(
 
 
 async def with_readers(
-    connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace, facts: Facts
-) -> Facts:
+    connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace, facts: DiagnosisFacts
+) -> DiagnosisFacts:
     """Return `facts`, with which API server cannot read the frames in etcd, or why that is not known."""
     # The resources that have frames, each with whether such a value is also encrypted.
-    framed = {**dict.fromkeys(facts.compressed, False), **facts.framed}
+    framed = {**dict.fromkeys(facts.compressed, False), **facts.frame_encrypted_by_resource}
     kubernetes = connection.named_kubernetes
     why = connection.why_no_kubernetes
     # Ask only for an etcd of Kubernetes that has a majority, and that has frames or was only sampled
-    # (`estimated`).
-    if not (facts.kubernetes and facts.majority and (framed or facts.estimated)):
+    # (`live_bytes_are_sampled`).
+    if not (
+        facts.is_kubernetes
+        and facts.quorum_read_succeeded
+        and (framed or facts.live_bytes_are_sampled)
+    ):
         return facts
     try:
         if kubernetes:

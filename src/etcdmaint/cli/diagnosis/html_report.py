@@ -13,8 +13,8 @@ from etcdmaint import __version__
 from etcdmaint.cli.diagnosis.report import Diagnosis
 from etcdmaint.cli.diagnosis.treemap import treemap
 from etcdmaint.cli.exits import printable
-from etcdmaint.diagnosis.analysis.space_analysis import account
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.analysis.space_analysis import split_file_into_parts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_size
@@ -56,7 +56,7 @@ def write_report(path: Path, page: str) -> None:
 
 
 def render(
-    diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool, cluster: str = ""
+    diagnosis: Diagnosis, facts: DiagnosisFacts, now: datetime, *, of_file: bool, cluster: str = ""
 ) -> str:
     """Return the page. `now` is in UTC. `cluster` is the name or the endpoints by which etcd was reached."""
     environment = jinja2.Environment(
@@ -95,13 +95,13 @@ def _pieces(text: str) -> list[tuple[str, bool]]:
     return [(each.strip("`"), True) if index % 2 else (each, False) for index, each in pieces]
 
 
-def _parts(facts: Facts, member: MemberReport) -> dict[str, int | None]:
+def _parts(facts: DiagnosisFacts, member: MemberReport) -> dict[str, int | None]:
     """Divide a member's file into four parts; None for one that was not measured."""
-    parts = account(facts, member)
+    parts = split_file_into_parts(facts, member)
     live, old, free = (parts.pop(name) for name in (LIVE, OLD, FREE))
     return {
-        "live": None if facts.live is None else live,
-        "history": None if facts.old is None and not old else old,
+        "live": None if facts.live_bytes is None else live,
+        "history": None if facts.history_bytes is None and not old else old,
         "other": sum(parts.values()),
         "free": None if member.reclaimable is None else free,
     }

@@ -16,21 +16,23 @@ from etcdmaint.cli.options import Kubernetes
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.conclusions import findings_of
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.health.identity import ClusterIdentity, identity_of
 
 DEFAULT_KUBECONFIG = "~/.kube/config"
 
 
-async def with_identity(connection: ConnectionOptions, keyspace: Keyspace, facts: Facts) -> Facts:
+async def with_identity(
+    connection: ConnectionOptions, keyspace: Keyspace, facts: DiagnosisFacts
+) -> DiagnosisFacts:
     """Return `facts` with the identity. Ask an API server only if the plan depends on the answer.
 
     The request takes at most --command-timeout. If it fails, the identity stays UNKNOWN.
     """
     if (
         facts.identity is ClusterIdentity.UNKNOWN
-        and facts.kubernetes
+        and facts.is_kubernetes
         and _plan_depends_on_identity(facts)
     ):
         with suppress(EtcdmaintError, TimeoutError, ModuleNotFoundError, KeyError, TypeError):
@@ -56,7 +58,7 @@ async def pinning_flags(connection: ConnectionOptions) -> tuple[str, ...]:
     return tuple(f"--{name}={value}" for name, value in flags.items() if value)
 
 
-def _plan_depends_on_identity(facts: Facts) -> bool:
+def _plan_depends_on_identity(facts: DiagnosisFacts) -> bool:
     """Return whether the findings for this etcd's own cluster differ from those for another."""
     own = ClusterIdentity.OWN
     other = ClusterIdentity.ANOTHER

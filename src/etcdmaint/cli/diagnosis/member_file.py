@@ -15,7 +15,7 @@ from pathlib import Path
 
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.file_examination import facts_of_member
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
@@ -87,11 +87,13 @@ def exits_when_full(connection: ConnectionOptions) -> bool:
     )
 
 
-def does_not_stay_up(connection: ConnectionOptions, facts: Facts, *, has_exited: bool) -> bool:
+def does_not_stay_up(
+    connection: ConnectionOptions, facts: DiagnosisFacts, *, has_exited: bool
+) -> bool:
     """Return whether the members are down so much that this host's file may show more than they did.
 
-    `has_exited` says that one of them has exited during the diagnosis. In `facts`, `measured` are the
-    members that have reported their sizes, `majority` says that a majority has answered a read, and `live` is
+    `has_exited` says that one of them has exited during the diagnosis. In `facts`, `members_with_sizes` are the
+    members that have reported their sizes, `quorum_read_succeeded` says that a majority has answered a read, and `live_bytes` is
     the size of the current keys and values, if they were counted.
     """
     # Only a host profile leads to the file.
@@ -99,14 +101,16 @@ def does_not_stay_up(connection: ConnectionOptions, facts: Facts, *, has_exited:
         return False
     if exits_when_full(connection):
         # Even if etcd was measured, a plan that needs a running etcd would not get to its end.
-        return has_exited or not facts.majority or not facts.measured
+        return has_exited or not facts.quorum_read_succeeded or not facts.members_with_sizes
     # Elsewhere an exit counts only if the majority or the size of the live data is missing too.
-    return not facts.measured or (has_exited and (not facts.majority or facts.live is None))
+    return not facts.members_with_sizes or (
+        has_exited and (not facts.quorum_read_succeeded or facts.live_bytes is None)
+    )
 
 
 async def examine_member(
     database: Path, scope: Scope, quota: int | None, *, by_namespace: bool
-) -> Facts:
+) -> DiagnosisFacts:
     """Read the member's file in a thread, and return its facts. Raises InvalidInput and KmsUnavailable."""
     if scope.chain is not None:
         await scope.chain.connect()

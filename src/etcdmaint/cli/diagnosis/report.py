@@ -17,10 +17,10 @@ from itertools import accumulate
 from typing import Any
 
 from etcdmaint.cli import console
-from etcdmaint.diagnosis.analysis.space_analysis import account
-from etcdmaint.diagnosis.conclusions import findings_of, unknown_of
-from etcdmaint.diagnosis.facts import Evidence, Facts, Finding, State
-from etcdmaint.diagnosis.findings.members import not_connected
+from etcdmaint.diagnosis.analysis.space_analysis import split_file_into_parts
+from etcdmaint.diagnosis.conclusions import describe_unknowns, findings_of
+from etcdmaint.diagnosis.facts import DiagnosisFacts, Finding, FindingLevel, ObjectGroup
+from etcdmaint.diagnosis.findings.members import connection_failure_finding
 from etcdmaint.diagnosis.planning.plan import CALM_STATES, Plan, PlanPart, plan_of
 from etcdmaint.diagnosis.remedies.writers import worth_naming
 from etcdmaint.errors import EtcdmaintError
@@ -37,7 +37,7 @@ _OTHER = "~"
 class Diagnosis(console.CommandResult):
     """The findings, the worst first, and what is not known. `state` is that of the worst finding."""
 
-    state: State
+    state: FindingLevel
     findings: tuple[Finding, ...]
     unknown: tuple[str, ...]
     seconds: float
@@ -46,11 +46,11 @@ class Diagnosis(console.CommandResult):
     """The bytes of the fullest member's file, by part."""
     quota: int = field(default=0, metadata={"shown": False})
     """That member's quota; 0 if it has none, or if that is not known."""
-    largest: tuple[Evidence, ...] = ()
+    largest: tuple[ObjectGroup, ...] = ()
     """What most of the live data is."""
     reported: tuple[str, ...] = ()
     """What the operator has found, where the diagnosis could not measure it."""
-    rewritten: tuple[Evidence, ...] = ()
+    rewritten: tuple[ObjectGroup, ...] = ()
     """What most of the old revisions are, if they take more than live data and nothing is urgent."""
 
     @property
@@ -67,7 +67,9 @@ class Diagnosis(console.CommandResult):
         plan = self.plan
         parts = (*plan.parts, *plan.details) if wide else plan.parts
         # The bar of the file goes below the first finding that is about space.
-        with_bar = next((each for each in parts if each.finding and each.finding.of_space), None)
+        with_bar = next(
+            (each for each in parts if each.finding and each.finding.is_about_space), None
+        )
         for part in parts:
             if part.finding and part is not parts[0]:
                 console.print_line()
@@ -103,7 +105,7 @@ class Diagnosis(console.CommandResult):
     def _print_end(self, *, wide: bool, has_details: bool) -> None:
         """Print what is not known, and the checks: in full with `wide`, and otherwise as counts."""
         # Without a majority next to nothing can be known, and nothing else matters.
-        is_left_out = self.state is State.NO_MAJORITY and not wide
+        is_left_out = self.state is FindingLevel.NO_MAJORITY and not wide
         if self.unknown and not is_left_out:
             console.print_line()
             console.print_line("Not known:")
@@ -146,7 +148,7 @@ class Diagnosis(console.CommandResult):
 
 def _only_lists_contents(finding: Finding) -> bool:
     """Whether the finding's evidence only lists what etcd stores, and proves no fault."""
-    return finding.of_space and finding.state in (State.WORKS, State.CHECKED)
+    return finding.is_about_space and finding.state in (FindingLevel.WORKS, FindingLevel.CHECKED)
 
 
 def _print_finding(part: PlanPart, *, wide: bool) -> None:
@@ -156,8 +158,8 @@ def _print_finding(part: PlanPart, *, wide: bool) -> None:
     console.print_line(f"{part.label}: {finding.summary}")
     if finding.cause:
         console.print_line(f"Cause: {finding.cause}")
-    # `place` is the evidence's location, as RESOURCE/NAMESPACE/NAME.
-    is_named = finding.evidence and f" {finding.evidence[0].place}" in finding.cause
+    # `location` is the evidence's location, as RESOURCE/NAMESPACE/NAME.
+    is_named = finding.evidence and f" {finding.evidence[0].location}" in finding.cause
     if (wide or not is_named) and not _only_lists_contents(finding):
         for each in finding.evidence:
             console.print_detail(str(each))
@@ -181,15 +183,15 @@ def _print_steps(part: PlanPart) -> None:
                 console.print_detail(f"Note: {text}")
 
 
-def conclude(facts: Facts, seconds: float) -> Diagnosis:
+def conclude(facts: DiagnosisFacts, seconds: float) -> Diagnosis:
     """Return the diagnosis for these facts. If nothing is wrong, one finding says so."""
     findings = findings_of(facts)
-    unknown = tuple(unknown_of(facts))
+    unknown = tuple(describe_unknowns(facts))
     commands = (step.command for finding in findings for step in finding.steps)
     if not facts.flags and any("etcdmaint " in command for command in commands):
         where = "Where this etcd is: add --profile, --connection or --endpoints to these commands."
         unknown = (*unknown, where)
-    space = account(facts, facts.fullest) if facts.fullest else {}
+    space = split_file_into_parts(facts, facts.fullest) if facts.fullest else {}
     # An urgent finding names its own cause.
     shows_history = findings[0].state in CALM_STATES and space.get(OLD, 0) > space.get(LIVE, 0)
     return Diagnosis(
@@ -200,9 +202,9 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
         facts.checks,
         {part: size for part, size in space.items() if size},
         max(facts.fullest.quota or 0, 0) if facts.fullest else 0,
-        facts.largest,
+        facts.largest_groups,
         facts.reported,
-        facts.rewritten if shows_history else (),
+        facts.most_history_groups if shows_history else (),
     )
 
 
@@ -219,8 +221,8 @@ def without_connection(
     `way` is the source flag that names the etcd, such as --connection, or "" for etcdctl's flags. `leaderless`
     means that an endpoint's metrics show no leader, and `login` that the first call was a login.
     """
-    finding = not_connected(error, leaderless=leaderless, login=login, way=way)
-    failed = CheckName.SAME_DATA if finding.state is State.DAMAGED else CheckName.MEMBERS
+    finding = connection_failure_finding(error, leaderless=leaderless, login=login, way=way)
+    failed = CheckName.SAME_DATA if finding.state is FindingLevel.DAMAGED else CheckName.MEMBERS
     checks = (
         name.failed(str(error))
         if name is failed

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from etcdmaint.diagnosis.facts import Evidence
+from etcdmaint.diagnosis.facts import ObjectGroup
 
 _MAX_RESOURCES = 20
 _MAX_NAMESPACES = 12
@@ -38,7 +38,7 @@ class Tile:
     place: Rectangle = field(default_factory=Rectangle)
 
 
-def treemap(stored: Iterable[Evidence], aspect: float) -> tuple[Tile, ...]:
+def treemap(stored: Iterable[ObjectGroup], aspect: float) -> tuple[Tile, ...]:
     """Fill a picture that is `aspect` times as wide as high. The smallest tiles are joined, not dropped."""
     resources: dict[str, list[Tile]] = {}
     for each in stored:

@@ -20,7 +20,7 @@ from etcdmaint.api.names import Resource
 from etcdmaint.cli.console import print_note
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import resource_display_name
-from etcdmaint.diagnosis.model.route import with_api
+from etcdmaint.diagnosis.model.route import command_with_kube_flags
 from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.kube.api_servers.gateway_routes import served_resource
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
@@ -102,7 +102,7 @@ class BrakeRequest:
         if policy is None:
             raise click.ClickException(
                 "the admission policy for brakes is not installed. While etcd takes writes, run "
-                f"`{with_api(self.api_flags, *INSTALL_POLICY_COMMAND.split())}`"
+                f"`{command_with_kube_flags(self.api_flags, *INSTALL_POLICY_COMMAND.split())}`"
             )
         if not policy.covers(scope.resource):
             raise InvalidInput(
@@ -200,7 +200,9 @@ async def prepare_late_brake(
                 await set_after_rescue(api, brake, SystemClock())
                 confirmed = await is_in_force(api, brake, SystemClock(), CONFIRM_SECONDS)
             except KubeError as error:
-                command = with_api(request.api_flags, *shlex.split(request.scope.command))
+                command = command_with_kube_flags(
+                    request.api_flags, *shlex.split(request.scope.command)
+                )
                 return not_braked(f"{error}. Run `{command}` now.")
         if not confirmed:
             return not_braked(f"the API server does not enforce EtcdBrake {brake.name}.")

@@ -25,7 +25,12 @@ from etcdmaint.cli.defrag.outcome import for_wrong_name
 from etcdmaint.cli.defrag.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.defrag.notes import STAYS_ARMED, NoteReason
-from etcdmaint.diagnosis.analysis.quotas import Files, raised_quota, shared_has_room, shared_quota
+from etcdmaint.diagnosis.analysis.quotas import (
+    DbSizesAndQuotas,
+    all_fit_shared_quota,
+    raised_quota,
+    shared_quota,
+)
 from etcdmaint.diagnosis.remedies.cures import where_flags_are
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd import offline_commands
@@ -294,7 +299,7 @@ def _full_files(rescued: RescueOutcome) -> list[tuple[int, int]]:
     return [(size, quota) for size, quota in files if size > HEADROOM_LIMIT * quota]
 
 
-def _files(rescued: RescueOutcome) -> Files:
+def _files(rescued: RescueOutcome) -> DbSizesAndQuotas:
     """Return size and quota of all files. A member that was skipped may have the largest quota."""
     rows = rescued.runs[-1].state.rows
     return [
@@ -326,7 +331,7 @@ def _other_cause_advice(rescued: RescueOutcome) -> str:
     if not full:
         return ""
     # All files would have room if every member had the largest plausible quota among them.
-    if shared_has_room(files := _files(rescued)):
+    if all_fit_shared_quota(files := _files(rescued)):
         flag = f"--quota-backend-bytes={shared_quota(files)}"
         return f"the quotas differ: give every member {flag}, then run this again"
     return ""

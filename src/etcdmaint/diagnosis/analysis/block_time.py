@@ -9,11 +9,11 @@ from etcdmaint.defrag.checks.quota import has_room_for_cache_warmup
 from etcdmaint.defrag.cluster.inputs import QuotaCheckInputs
 from etcdmaint.defrag.duration.turn_limit import as_if_cache_were_cold, predict
 from etcdmaint.defrag.rule import MemberSizes, effective_quota
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.summary import MemberReport
 
 
-def blocked_seconds(facts: Facts, member: MemberReport, in_use: int) -> float:
+def blocked_seconds(facts: DiagnosisFacts, member: MemberReport, in_use: int) -> float:
     """Return for how many seconds `defrag` is expected to block a member that has so many bytes in use.
 
     This holds while etcd takes writes. Under NOSPACE, a rescue leaves out some records.

@@ -10,7 +10,7 @@ import math
 from dataclasses import dataclass, replace
 
 from etcdmaint.diagnosis.analysis.snapshots import members_with_snapshot
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.model.growth import NOISE_BYTES
 from etcdmaint.diagnosis.model.pace import file_bytes_of
 from etcdmaint.storage.writes.activity import WriteActivity
@@ -30,16 +30,22 @@ class MeasuredWrites:
     """The growth of the size in use. It includes what no watch shows, such as leases."""
 
 
-def without_minor_writers(facts: Facts, watch: WriteActivity, measured: MeasuredWrites) -> Facts:
-    """Return the facts without the writers in `growing`, if they explain little of what was measured."""
-    rate = _unexplained_rate(facts, watch, measured) if facts.growing else 0.0
+def without_minor_writers(
+    facts: DiagnosisFacts, watch: WriteActivity, measured: MeasuredWrites
+) -> DiagnosisFacts:
+    """Return the facts without the writers in `most_written_groups`, if they explain little of what was measured."""
+    rate = _unexplained_rate(facts, watch, measured) if facts.most_written_groups else 0.0
     if not rate:
         return facts
-    pace = facts.pace and replace(facts.pace, is_unexplained=True)
-    return replace(facts, growing=(), unexplained_rate=rate, pace=pace)
+    pace = facts.growth_rates and replace(facts.growth_rates, is_unexplained=True)
+    return replace(
+        facts, most_written_groups=(), unexplained_bytes_per_second=rate, growth_rates=pace
+    )
 
 
-def _unexplained_rate(facts: Facts, watch: WriteActivity, measured: MeasuredWrites) -> float:
+def _unexplained_rate(
+    facts: DiagnosisFacts, watch: WriteActivity, measured: MeasuredWrites
+) -> float:
     """Return the measured bytes a second if the watch explains little of them, else 0.
 
     The watch must explain half of the bytes that etcd counts as put, and a tenth of the growth of the size in
@@ -63,12 +69,12 @@ def _unexplained_rate(facts: Facts, watch: WriteActivity, measured: MeasuredWrit
     )
 
 
-def what_was_missed(facts: Facts, watch: WriteActivity) -> list[str]:
-    """Return the line for `Facts.unknown` if the watch has seen only a part, else no line."""
+def what_was_missed(facts: DiagnosisFacts, watch: WriteActivity) -> list[str]:
+    """Return the line for `DiagnosisFacts.unknown` if the watch has seen only a part, else no line."""
     sentences = []
     if watch.share_seen < 1:
         percent = math.floor(100 * watch.share_seen)
         sentences.append(f"{percent}% of the writes were seen, so the figures are estimates.")
-    if facts.unexplained_rate:
+    if facts.unexplained_bytes_per_second:
         sentences.append("The writes that were seen explain little of the growth.")
     return [f"Who writes: {' '.join(sentences)}"] if sentences else []

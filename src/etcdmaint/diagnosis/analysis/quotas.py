@@ -1,6 +1,6 @@
 """Computes which quota to advise, by one rule for both `diagnose` and `rescue`. Pure.
 
-`Files` has a pair for each member: the size of its file and its quota, in bytes. A negative quota is none.
+`DbSizesAndQuotas` has a pair for each member: the size of its file and its quota, in bytes. A negative quota is none.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import math
 from collections.abc import Sequence
 from fractions import Fraction
 
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
 
 LARGEST_QUOTA = 8 << 30
@@ -17,12 +17,12 @@ LARGEST_QUOTA = 8 << 30
 TARGET_USAGE = Fraction(7, 10)
 """A remedy aims at this share of the quota. Just below 80 %, the finding on space would soon return."""
 
-Files = Sequence[tuple[int, int]]
+DbSizesAndQuotas = Sequence[tuple[int, int]]
 
 
-def files_of(facts: Facts) -> Files:
+def db_sizes_and_quotas(facts: DiagnosisFacts) -> DbSizesAndQuotas:
     """Return the members' sizes and quotas, where both are known."""
-    return [(each.db_size or 0, each.quota) for each in facts.measured if each.quota]
+    return [(each.db_size or 0, each.quota) for each in facts.members_with_sizes if each.quota]
 
 
 def comparable_quota(quota: int | None) -> float:
@@ -35,7 +35,7 @@ def _next_quota(quota: float) -> float:
     return min(2 * quota, LARGEST_QUOTA) if quota < LARGEST_QUOTA else 1.5 * quota
 
 
-def shared_quota(files: Files) -> int:
+def shared_quota(files: DbSizesAndQuotas) -> int:
     """Return the quota that all members should have: the largest of theirs that is plausible; 0 if unknown.
 
     One that is above 8 GiB and above the next after the median may be a slip. So of 2, 2 and 4 GiB this returns
@@ -52,12 +52,12 @@ def shared_quota(files: Files) -> int:
     ][-1]
 
 
-def shared_has_room(files: Files) -> bool:
+def all_fit_shared_quota(files: DbSizesAndQuotas) -> bool:
     """Whether every file would have room in the `shared_quota`."""
     return all(is_well_below_quota(size, shared_quota(files)) for size, _ in files)
 
 
-def raised_quota(files: Files, present: int, needed: float) -> int:
+def raised_quota(files: DbSizesAndQuotas, present: int, needed: float) -> int:
     """Return the next quota after the `present` one, or more if the `needed` bytes would nearly fill that.
 
     It is at least the `shared_quota`, and is rounded up to a whole MiB.

@@ -1,4 +1,4 @@
-"""Estimates the time until etcd reaches its quota, for `Facts.full_in`.
+"""Estimates the time until etcd reaches its quota, for `Facts.seconds_until_full`.
 
 There are two sources: the writes that `diagnose` has watched for some seconds, and the forecast that the
 operator has made from hours of samples. Only a time below three days is given.
@@ -11,20 +11,24 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from etcdmaint.diagnosis.model.pace import FAR_SECONDS, USUAL_INTERVAL, Pace
+from etcdmaint.diagnosis.model.pace import (
+    FORECAST_HORIZON_SECONDS,
+    USUAL_COMPACTION_SECONDS,
+    GrowthRates,
+)
 from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
 
 if TYPE_CHECKING:
     from etcdmaint.api.connection import ForecastStatus
 
-BY_OPERATOR = "as the operator has measured for hours"
+BASIS_OPERATOR_FORECAST = "as the operator has measured for hours"
 SOON_SECONDS = 72 * 3600.0
-HISTORY_SECONDS = 2 * USUAL_INTERVAL
+USUAL_HISTORY_SECONDS = 2 * USUAL_COMPACTION_SECONDS
 """kube-apiservers keep between five and ten minutes of history."""
 
 
 def time_left(
-    report: ClusterSummary, pace: Pace | None, watched: float
+    report: ClusterSummary, pace: GrowthRates | None, watched: float
 ) -> tuple[float | None, str]:
     """Return the seconds until etcd is full, or None, and what they rest on, as the end of a sentence.
 
@@ -32,18 +36,29 @@ def time_left(
     """
     seconds = None
     source = ""
-    if pace and pace.room > 0 and (full_in := pace.full_in(pace.kept.least)) < SOON_SECONDS:
+    if (
+        pace
+        and pace.bytes_until_full > 0
+        and (full_in := pace.seconds_until_full(pace.retention.least)) < SOON_SECONDS
+    ):
         condition = "nothing is deleted"
-        if pace.history_rate > pace.live_rate and pace.full_in(0) > 2 * full_in:
-            condition = "it is compacted no sooner" if pace.kept.regular else "nothing compacts it"
-        if pace.full_in(pace.kept.most) > min(full_in / 1.5, FAR_SECONDS):
+        if (
+            pace.history_bytes_per_second > pace.live_bytes_per_second
+            and pace.seconds_until_full(0) > 2 * full_in
+        ):
+            condition = (
+                "it is compacted no sooner" if pace.retention.is_regular else "nothing compacts it"
+            )
+        if pace.seconds_until_full(pace.retention.most) > min(
+            full_in / 1.5, FORECAST_HORIZON_SECONDS
+        ):
             seconds = full_in
             watched = max(watched, 1)
             source = f"if as much is written as in these {watched:.0f} seconds, and {condition}"
-    if report.forecast is not None and (seconds is None or seconds > HISTORY_SECONDS):
+    if report.forecast is not None and (seconds is None or seconds > USUAL_HISTORY_SECONDS):
         by_operator = _left_by_operator(report.forecast, report.members)
         if by_operator < SOON_SECONDS:
-            return by_operator, BY_OPERATOR
+            return by_operator, BASIS_OPERATOR_FORECAST
     return seconds, source
 
 
@@ -53,7 +68,7 @@ def _left_by_operator(forecast: ForecastStatus, members: Sequence[MemberReport])
     A time that has passed counts only while a member is at its limit. Otherwise etcd was cured since, or
     the operator has stopped measuring.
     """
-    limits = [(each, each.limit or math.inf) for each in members]
+    limits = [(each, each.size_limit_bytes or math.inf) for each in members]
     in_use_is_full = any((each.db_size_in_use or 0) >= limit for each, limit in limits)
     file_is_full = any((each.db_size or 0) >= limit for each, limit in limits)
     now = datetime.now(UTC)

@@ -1,7 +1,7 @@
 """Ranks the groups that have written most, for `diagnose` and for the cause of an incident. Pure.
 
 A *group* is the writes of one writer to one resource in one namespace, or to one folder of keys. The result has
-up to three `Evidence` rows, such as "secrets in namespace ci, written by helm: 60 %".
+up to three `ObjectGroup` rows, such as "secrets in namespace ci, written by helm: 60 %".
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
-from etcdmaint.diagnosis.facts import Evidence
+from etcdmaint.diagnosis.facts import ObjectGroup
 from etcdmaint.diagnosis.model.ties import ActivityWithTies
 from etcdmaint.storage.groups import Group
 from etcdmaint.storage.writes.activity import DELETED, GroupWrites, WriteActivity, common_name
@@ -20,18 +20,18 @@ MAX_ROWS: Final = 3
 _MANY: Final = "(many writers)"
 
 
-def top_by_writes(activity: WriteActivity) -> tuple[Evidence, ...]:
+def top_by_writes(activity: WriteActivity) -> tuple[ObjectGroup, ...]:
     """Return the groups with the most writes, each with its percentage of all writes."""
     groups = _merge_small_groups(activity.groups)
     total = max(sum(count.writes for count in groups.values()), 1)
     ranked = sorted(groups.items(), key=lambda item: item[1].writes, reverse=True)
-    return significant(
+    return significant_groups(
         _row(activity, group, count, round(100 * count.writes / total))
         for group, count in ranked[:MAX_ROWS]
     )
 
 
-def top_by_bytes(activity: WriteActivity, size: int | None = None) -> tuple[Evidence, ...]:
+def top_by_bytes(activity: WriteActivity, size: int | None = None) -> tuple[ObjectGroup, ...]:
     """Return the groups that have written the most bytes, each with its percentage of all bytes.
 
     With a `size`, each row also gets that share of it in `bytes`: 30 % of 1 GB are 300 MB. Many small
@@ -49,17 +49,17 @@ def top_by_bytes(activity: WriteActivity, size: int | None = None) -> tuple[Evid
         if group.by == _MANY:
             row = replace(row, writer="", has_many_writers=True)
         rows.append(row if size is None else replace(row, bytes=round(size * count.bytes / total)))
-    return significant(rows)
+    return significant_groups(rows)
 
 
-def significant(rows: Iterable[Evidence]) -> tuple[Evidence, ...]:
+def significant_groups(rows: Iterable[ObjectGroup]) -> tuple[ObjectGroup, ...]:
     """Return the first row, and the others that have at least 5 %."""
     return tuple(row for index, row in enumerate(rows) if index == 0 or row.percent >= 5)
 
 
-def _row(activity: WriteActivity, group: Group, count: GroupWrites, percent: int) -> Evidence:
+def _row(activity: WriteActivity, group: Group, count: GroupWrites, percent: int) -> ObjectGroup:
     """Describe a group. If the activity has kept samples of the values, add what those show."""
-    row = Evidence(
+    row = ObjectGroup(
         resource=group.resource,
         namespace=group.namespace,
         name=common_name(count.keys, activity.keyspace),
@@ -72,8 +72,8 @@ def _row(activity: WriteActivity, group: Group, count: GroupWrites, percent: int
     return replace(
         row,
         other_writers=activity.tied_with(group),
-        kin=activity.kin_in(group),
-        runs=activity.runs_in(group),
+        subgroup=activity.subgroup_in(group),
+        workflow_runs=activity.workflow_runs_in(group),
     )
 
 

@@ -11,43 +11,43 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from etcdmaint.compression.resources import printable_text
-from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
-from etcdmaint.diagnosis.findings.majority import ways_out
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
+from etcdmaint.diagnosis.findings.majority import lost_majority_steps
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.snapshot.ownership import WrongOwner, user_name
 from etcdmaint.etcd.types import Member
 from etcdmaint.quantities import format_count
 
-_KEEP = Step(
+_KEEP = AdviceStep(
     "Keep a copy of this directory, DIR. Do not delete single files from it:", offline_commands.COPY
 )
 _REJOIN = "start it with an empty data directory and --initial-cluster-state=existing."
-_COMPARE = Step(
+_COMPARE = AdviceStep(
     "If they have none, diagnose each member's directory, and compare their revisions with your backups. "
     "Use only a member that is intact.",
-    role=Role.ALTERNATIVE,
+    role=StepPurpose.ALTERNATIVE,
 )
-_RESTORE = Step(
+_RESTORE = AdviceStep(
     "Restore the newest backup, or this database with --skip-hash-check after FILE. Later writes are lost. "
     "NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR, without "
     "--wal-dir:",
     offline_commands.RESTORE,
 )
-_FIND_LOG = Step(
+_FIND_LOG = AdviceStep(
     "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If its log is there, this is no "
     "fault: start the member as usual.",
-    role=Role.PREPARATION,
+    role=StepPurpose.PREPARATION,
 )
-_LOG_IS_LOST = Step(
+_LOG_IS_LOST = AdviceStep(
     "Only if it has no log anywhere, it has lost its raft state. Do not start it on this directory then. "
     "`diagnose -o wide` has the ways out.",
-    role=Role.ALTERNATIVE,
+    role=StepPurpose.ALTERNATIVE,
 )
 
 
-def cannot_start(facts: Facts) -> Iterator[Finding]:
+def cannot_start_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Report what keeps etcd from starting on this data directory."""
     if (files := facts.file) is None:
         return
@@ -70,65 +70,65 @@ def cannot_start(facts: Facts) -> Iterator[Finding]:
     if faults:
         summary = "etcd cannot start on this data directory."
         yield Finding(
-            State.DAMAGED, summary, " ".join(faults), steps=(_KEEP, *_ways_out(facts, files))
+            FindingLevel.DAMAGED, summary, " ".join(faults), steps=(_KEEP, *_ways_out(facts, files))
         )
 
 
-def _ways_out(facts: Facts, files: MemberFiles) -> tuple[Step, ...]:
+def _ways_out(facts: DiagnosisFacts, files: MemberFiles) -> tuple[AdviceStep, ...]:
     """Return the remedies for a member that cannot start: a restore if it is alone, else its replacement."""
     if len(files.members) == 1:
         return (_RESTORE,)
     member_id = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
-    remove = facts.route.etcdctl("member", "remove", member_id)
-    replace_member = Step(
+    remove = facts.command_builder.etcdctl("member", "remove", member_id)
+    replace_member = AdviceStep(
         f"If the other members have a majority, nothing is lost. Run `{remove}`, add the "
         f"member again, and {_REJOIN}",
-        effect=Effect.SETS_FLAG,
+        effect=StepEffect.SETS_FLAG,
     )
-    return replace_member, _COMPARE, *ways_out(facts)
+    return replace_member, _COMPARE, *lost_majority_steps(facts)
 
 
-def of_directory(facts: Facts) -> Iterator[Finding]:
+def intact_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Report a data directory whose files are intact, and yet not those of a member as it ran."""
     if (files := facts.file) is None or not files.in_directory:
         return
     if files.wrong_owner:
-        yield of_wrong_owner(files.wrong_owner)
+        yield wrong_owner_finding(files.wrong_owner)
     elif files.was_restored_by_root:
         yield Finding(
-            State.CHECKED,
+            FindingLevel.CHECKED,
             "this directory belongs to root, and etcd has not run on it since its restore. If etcd has an "
             "account of its own, run `chown -R USER:GROUP` on the directory first.",
         )
     if files.wal is None:
-        keep = replace(_KEEP, role=Role.DETAIL)
-        ways = (replace(each, role=Role.SEQUEL) for each in _ways_out(facts, files))
+        keep = replace(_KEEP, role=StepPurpose.DETAIL)
+        ways = (replace(each, role=StepPurpose.SEQUEL) for each in _ways_out(facts, files))
         yield Finding(
-            State.AT_RISK,
+            FindingLevel.AT_RISK,
             "there is no write-ahead log in member/wal. Unless --wal-dir names another place, it is lost.",
             steps=(_FIND_LOG, _LOG_IS_LOST, keep, *ways),
         )
     elif files.is_removed:
         yield Finding(
-            State.AT_RISK,
+            FindingLevel.AT_RISK,
             f"member {files.wal.member_id:x} was removed from its cluster, and cannot rejoin with this "
             "data directory.",
             steps=(
-                Step(
+                AdviceStep(
                     f"If it is needed, add it again with `etcdctl member add`, and {_REJOIN}",
-                    effect=Effect.SETS_FLAG,
+                    effect=StepEffect.SETS_FLAG,
                 ),
             ),
         )
     if files.is_behind_raft_snapshot and files.received_snapshot_db:
         yield Finding(
-            State.CHECKED,
+            FindingLevel.CHECKED,
             f"the leader has sent a newer database, {files.received_snapshot_db}, which replaces this one at the "
             "next start. It was not checked: choose it with --file-entry.",
         )
 
 
-def of_wrong_owner(wrong: WrongOwner) -> Finding:
+def wrong_owner_finding(wrong: WrongOwner) -> Finding:
     """Report the files that etcd's account cannot open, with the command that gives them back."""
     first, *others = wrong.paths
     name = printable_text(bytes(first.relative_to(wrong.folder.parent)))
@@ -139,21 +139,23 @@ def of_wrong_owner(wrong: WrongOwner) -> Finding:
         else ""
     )
     return Finding(
-        State.AT_RISK,
+        FindingLevel.AT_RISK,
         f"{name} belongs to {present}, so etcd cannot start as user {wrong.user}, who owns the folder "
         f"around it.{more}",
         "etcdutl, etcd or a copy has written here under another account.",
         steps=(
-            Step(
+            AdviceStep(
                 "Give the files back to their owner. Run this as root, and start the member:",
                 shlex.join(("chown", "-R", f"{wrong.user}:{wrong.group}", str(wrong.folder))),
-                role=Role.PREPARATION,
+                role=StepPurpose.PREPARATION,
             ),
         ),
     )
 
 
-def with_checks(facts: Facts, files: MemberFiles, findings: Sequence[Finding]) -> list[Finding]:
+def with_checks(
+    facts: DiagnosisFacts, files: MemberFiles, findings: Sequence[Finding]
+) -> list[Finding]:
     """Add what was checked and who the members are, and say of nothing that it works."""
     checks = ["the file's length", "its pages"]
     checks += ["its checksum"] * files.has_checksum + [
@@ -166,17 +168,19 @@ def with_checks(facts: Facts, files: MemberFiles, findings: Sequence[Finding]) -
     size = f" and has {facts.fullest.size_of_quota}" if facts.fullest else ""
     position = f"The database is at revision {files.revision}{size}."
     if findings:
-        checked = Finding(State.CHECKED, f"the checks covered {listed}. {position}")
+        checked = Finding(FindingLevel.CHECKED, f"the checks covered {listed}. {position}")
     else:
         summary = f"no fault was found in {listed}. {position}"
-        checked = Finding(State.CHECKED, summary, evidence=facts.largest, of_space=True)
+        checked = Finding(
+            FindingLevel.CHECKED, summary, evidence=facts.largest_groups, is_about_space=True
+        )
     return [*findings, checked, *_members(files)]
 
 
-def never_working(facts: Facts, finding: Finding) -> Finding:
+def replace_works_with_checked(facts: DiagnosisFacts, finding: Finding) -> Finding:
     """Change the state WORKS to CHECKED if the facts come from a file."""
-    of_file = facts.file is not None and finding.state is State.WORKS
-    return replace(finding, state=State.CHECKED) if of_file else finding
+    of_file = facts.file is not None and finding.state is FindingLevel.WORKS
+    return replace(finding, state=FindingLevel.CHECKED) if of_file else finding
 
 
 def _members(files: MemberFiles) -> Iterator[Finding]:
@@ -191,4 +195,4 @@ def _members(files: MemberFiles) -> Iterator[Finding]:
     if files.members:
         number = format_count(len(files.members), "member")
         listed = ", ".join(map(described, files.members))
-        yield Finding(State.CHECKED, f"the database lists {number}: {listed}.")
+        yield Finding(FindingLevel.CHECKED, f"the database lists {number}: {listed}.")

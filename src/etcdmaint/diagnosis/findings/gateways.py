@@ -14,13 +14,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis.facts import Facts, Finding, State, Step
-from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel
+from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.quantities import format_list
 
 
-async def with_gateways(facts: Facts, member: MemberClient, prefix: str) -> Facts:
+async def with_gateways(facts: DiagnosisFacts, member: MemberClient, prefix: str) -> DiagnosisFacts:
     """Add how many gateways report to this etcd, and which of their resources have compressed values.
 
     It needs no quorum. Raises EtcdError.
@@ -38,73 +38,79 @@ async def with_gateways(facts: Facts, member: MemberClient, prefix: str) -> Fact
     return replace(facts, compressed=compressed, gateways=len(keys.records))
 
 
-def at_risk(facts: Facts) -> Iterator[Finding]:
+def compression_risk_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Report compressed values without a reader, a gateway, or a policy that keeps them compressed."""
     if facts.unreadable:
         yield Finding(
-            State.AT_RISK,
+            FindingLevel.AT_RISK,
             f"{facts.unreadable}. Every list that includes one of them fails there.",
             "It is older than Kubernetes 1.38, and no gateway decompresses them for it. It reports `invalid "
             "character '\\x00'` or `corrupt object`. The objects are intact: do not delete them.",
             steps=(_make_readable(facts),),
         )
     # Gateways report by writing to etcd, which needs a majority and no alarm. Otherwise silence proves nothing.
-    elif facts.compressed and not facts.gateways and facts.majority and not facts.alarms:
+    elif (
+        facts.compressed and not facts.gateways and facts.quorum_read_succeeded and not facts.alarms
+    ):
         yield Finding(
-            State.AT_RISK,
+            FindingLevel.AT_RISK,
             f"{format_list(facts.compressed)} have compressed values, and no gateway reports to this etcd.",
             "API servers before 1.38 call these objects corrupt. They are intact: do not delete them.",
             steps=(
-                Step(
+                AdviceStep(
                     "Start the gateways, or write the values back uncompressed:",
                     _command(facts, "storage", "rewrite", "--to", "bare"),
-                    AdvisedCall(Verb.REWRITE),
+                    AdvisedCall(AdvisedCommand.REWRITE),
                 ),
             ),
         )
     elif stopped := [name for name, current in facts.compressed.items() if not current]:
         yield Finding(
-            State.AT_RISK,
+            FindingLevel.AT_RISK,
             f"{format_list(stopped)} have compressed values, and gateways have stopped compressing them.",
             "Each update stores an object uncompressed, so etcd grows. API servers still need the gateways.",
-            steps=(Step("See why, and whether they fit:", _command(facts, "gateway", "status")),),
+            steps=(
+                AdviceStep("See why, and whether they fit:", _command(facts, "gateway", "status")),
+            ),
         )
 
 
-def _make_readable(facts: Facts) -> Step:
+def _make_readable(facts: DiagnosisFacts) -> AdviceStep:
     """Return the step for an API server that cannot read the compressed values."""
-    # `framed` says for each resource whether a compressed value that was met is also encrypted.
-    encrypted = any(facts.framed.values())
+    # `frame_encrypted_by_resource` says for each resource whether a compressed value that was met is also encrypted.
+    encrypted = any(facts.frame_encrypted_by_resource.values())
     if facts.gateways and not encrypted:
-        return Step("On its host, see which flags it needs:", _command(facts, "gateway", "status"))
+        return AdviceStep(
+            "On its host, see which flags it needs:", _command(facts, "gateway", "status")
+        )
     keys = ", with the same --encryption-config" if encrypted else ""
-    return Step(
+    return AdviceStep(
         f"Start Kubernetes 1.38 there, or write the values back uncompressed{keys}:",
         _command(facts, "storage", "rewrite", "--to", "bare"),
-        AdvisedCall(Verb.REWRITE),
+        AdvisedCall(AdvisedCommand.REWRITE),
     )
 
 
-def in_use(facts: Facts) -> Iterator[Finding]:
+def compression_in_use_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Mention compressed values that are in order: the sizes in a diagnosis are the compressed ones."""
-    if facts.compressed and not any(at_risk(facts)):
+    if facts.compressed and not any(compression_risk_findings(facts)):
         yield Finding(
-            State.WORKS,
+            FindingLevel.WORKS,
             f"gateways store {format_list(facts.compressed)} compressed.",
-            steps=(Step("See the uncompressed size:", _command(facts, "gateway", "status")),),
+            steps=(AdviceStep("See the uncompressed size:", _command(facts, "gateway", "status")),),
         )
 
 
-def in_file(facts: Facts) -> Iterator[Finding]:
+def compressed_file_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Say what a restore of compressed values needs. A file does not tell who will read them."""
     if facts.frames:
         counts = format_list(f"{count} of {name}" for name, count in sorted(facts.frames.items()))
         yield Finding(
-            State.WORKS,
+            FindingLevel.WORKS,
             f"this file has compressed values: {counts}. API servers before 1.38 read them only through "
             "a gateway.",
             steps=(
-                Step(
+                AdviceStep(
                     "If you restore it for such API servers without gateways, run this before you start them:",
                     _command(facts, "storage", "rewrite", "--to", "bare"),
                 ),
@@ -112,6 +118,6 @@ def in_file(facts: Facts) -> Iterator[Finding]:
         )
 
 
-def _command(facts: Facts, *words: str) -> str:
+def _command(facts: DiagnosisFacts, *words: str) -> str:
     prefix = ("--storage-prefix", facts.storage_prefix) if facts.storage_prefix else ()
     return facts.command(*words, *prefix)

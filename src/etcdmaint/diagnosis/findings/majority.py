@@ -1,7 +1,7 @@
-"""Recognizes a lost majority where no member serves clients, and lists the remedies (`WAYS_OUT`).
+"""Recognizes a lost majority where no member serves clients, and lists the remedies (`LOST_MAJORITY_STEPS`).
 
 A member that starts without a majority accepts connections at its client URLs, and answers nothing there. Only
-an address of --listen-metrics-urls still answers. `members.py` calls `serves_nothing` if no connection could be
+an address of --listen-metrics-urls still answers. `members.py` calls `hanging_endpoints_finding` if no connection could be
 made.
 """
 
@@ -11,8 +11,8 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.discovery import endpoint_faults
@@ -22,35 +22,37 @@ from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.health.survey import METRICS_SECONDS
 
-_API_SERVERS = Step("If Kubernetes uses this etcd, restart the API servers.", role=Role.SEQUEL)
-WAYS_OUT = (
-    Step(
+_API_SERVERS = AdviceStep(
+    "If Kubernetes uses this etcd, restart the API servers.", role=StepPurpose.SEQUEL
+)
+LOST_MAJORITY_STEPS = (
+    AdviceStep(
         "No member can be removed without a majority. Only if the majority is lost for good, stop all "
         "members and copy their data directories and any --wal-dir. Then take one of the next two steps. Run "
         "the commands as root, with the member's data directory for DIR:",
         offline_commands.COPY,
-        role=Role.ALTERNATIVE,
+        role=StepPurpose.ALTERNATIVE,
     ),
-    Step(
+    AdviceStep(
         "Either start the member with the newest data once with --force-new-cluster (k3s and RKE2: "
         "--cluster-reset). Give that on a command line, and never in a configuration file or a manifest: each "
         "restart would repeat it. The latest writes may be lost, also some that clients saw succeed. The "
         "others must never start with their old data. FLAGS are the member's other flags. Once it serves, end "
         "it with Ctrl-C, and start it as usual:",
         offline_commands.start_command("--force-new-cluster FLAGS"),
-        role=Role.SEQUEL,
+        role=StepPurpose.SEQUEL,
     ),
-    Step(
+    AdviceStep(
         "Or restore a snapshot with one member's NAME and PEER_URL, and start that member on NEW_DIR, "
         "without --wal-dir. All writes since the snapshot are lost:",
         offline_commands.RESTORE,
-        role=Role.SEQUEL,
+        role=StepPurpose.SEQUEL,
     ),
     _API_SERVERS,
-    Step(
+    AdviceStep(
         "Last, add the other members again empty. etcdmaint replaces no members: use your installer, or "
         "`etcdctl member add`. See https://etcd.io/docs/v3.6/op-guide/recovery/",
-        role=Role.SEQUEL,
+        role=StepPurpose.SEQUEL,
     ),
 )
 _START = (
@@ -59,11 +61,11 @@ _START = (
 )
 
 
-def ways_out(facts: Facts) -> list[Step]:
+def lost_majority_steps(facts: DiagnosisFacts) -> list[AdviceStep]:
     """Return the remedies for a lost majority. The API servers are left out if the keys show there are none."""
     # If the keys were not counted, or the file is damaged, Kubernetes' keys may have been missed.
-    may_have = facts.kubernetes or facts.live is None or bool(facts.file_fault)
-    return [each for each in WAYS_OUT if may_have or each is not _API_SERVERS]
+    may_have = facts.is_kubernetes or facts.live_bytes is None or bool(facts.file_fault)
+    return [each for each in LOST_MAJORITY_STEPS if may_have or each is not _API_SERVERS]
 
 
 async def has_no_leader(error: EtcdError, access: Access, metrics_port: int | None) -> bool:
@@ -95,7 +97,7 @@ async def has_no_leader(error: EtcdError, access: Access, metrics_port: int | No
     return any(await asyncio.gather(*map(leaderless, metrics_endpoints)))
 
 
-def serves_nothing(error: EtcdError, *, leaderless: bool) -> Finding | None:
+def hanging_endpoints_finding(error: EtcdError, *, leaderless: bool) -> Finding | None:
     """Return the finding for endpoints that accept connections and do not answer.
 
     Return None if there is none, or if another endpoint fails in a way that a stopped member does not.
@@ -125,21 +127,26 @@ def serves_nothing(error: EtcdError, *, leaderless: bool) -> Finding | None:
             "still starting, or has started without a majority. A slow connection needs a longer "
             "--dial-timeout."
         )
-    start = Step(_START.format("each missing member"), effect=Effect.RESTORES_MEMBER)
+    start = AdviceStep(_START.format("each missing member"), effect=StepEffect.RESTORES_MEMBER)
     checks = (
-        Step(
+        AdviceStep(
             "Give `diagnose` the endpoints of all other members, from their own hosts if need be. If most of "
             "them answer, they have a majority: repair only this member's link to them, and stop here."
         ),
-        Step(
+        AdviceStep(
             f"Read the log of {_addresses(hanging)} before you restart anything. Without a majority, it "
             "starts elections again and again, and names the peers that it cannot reach."
         ),
     )
-    steps: tuple[Step, ...] = (start, *checks) if is_majority_lost and missing else (*checks, start)
-    steps += WAYS_OUT if is_majority_lost else ()
+    steps: tuple[AdviceStep, ...] = (
+        (start, *checks) if is_majority_lost and missing else (*checks, start)
+    )
+    steps += LOST_MAJORITY_STEPS if is_majority_lost else ()
     return Finding(
-        State.NO_MAJORITY if is_majority_lost else State.UNKNOWN, summary, f"{error}.", steps=steps
+        FindingLevel.NO_MAJORITY if is_majority_lost else FindingLevel.UNKNOWN,
+        summary,
+        f"{error}.",
+        steps=steps,
     )
 
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.health.check_result import CheckName
 
 _OF_DISTANCE = (CheckName.READ_LATENCY, CheckName.SLOW_REQUESTS, CheckName.PEER_LATENCY)
@@ -20,7 +20,7 @@ _ADD = (
 )
 
 
-def voter_findings(facts: Facts) -> Iterator[Finding]:
+def voter_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Yield a finding for an even number of voters, or a learner. Its step leads to an odd number."""
     check = next((each for each in facts.checks if each.name is CheckName.VOTERS), None)
     silent = any(member.error and not member.defragmenting for member in facts.members)
@@ -31,18 +31,18 @@ def voter_findings(facts: Facts) -> Iterator[Finding]:
     if learner is None:
         text = f"Run an odd number of voters. Add a member {_ADD}"
     elif number % 2 == 0:
-        promote = facts.route.etcdctl("member", "promote", f"{learner.member_id:x}")
+        promote = facts.command_builder.etcdctl("member", "promote", f"{learner.member_id:x}")
         text = f"When {learner.name} has caught up, run `{promote}`."
     else:
         text = (
             f"A learner that is meant to stay one needs nothing. {number + 1} voters survive no more failures "
             f"than {number}, so let {learner.name} vote only in place of a voter, or together with another."
         )
-    step = Step(text, effect=Effect.NONE if learner else Effect.SETS_FLAG)
-    yield Finding(State.WORKS, f"{check.message}.", steps=(step,))
+    step = AdviceStep(text, effect=StepEffect.NONE if learner else StepEffect.SETS_FLAG)
+    yield Finding(FindingLevel.WORKS, f"{check.message}.", steps=(step,))
 
 
-def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
+def distant_leader_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Yield a finding if the leader is far from the other voters.
 
     A transfer is advised only if nothing else is urgent.
@@ -53,8 +53,8 @@ def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
     leader = names[distance.leader]
     nearest = names[distance.nearest]
     leader_report = next(each for each in facts.members if each.member_id == distance.leader)
-    move = facts.route.etcdctl("move-leader", f"{distance.nearest:x}", at=leader_report)
-    step = Step(
+    move = facts.command_builder.etcdctl("move-leader", f"{distance.nearest:x}", at=leader_report)
+    step = AdviceStep(
         f"If {leader} is far away, and not just short of CPU, run `{move}`. "
         "A new leader gives every lease its whole time again. So check first that the quota has "
         "room for twice the keys that expire, such as Events."
@@ -64,7 +64,7 @@ def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
         each.has_failed and each.urgent and each.name not in _OF_DISTANCE for each in facts.checks
     )
     yield Finding(
-        State.WORKS,
+        FindingLevel.WORKS,
         f"the leader {leader} is distant, which slows every write. By etcd's metrics, a round trip from a "
         f"majority takes about {1000 * distance.seconds:.0f} ms to it, and "
         f"{max(1, 1000 * distance.nearest_seconds):.0f} ms to {nearest}.",
@@ -72,26 +72,26 @@ def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
     )
 
 
-def stray_endpoint_findings(facts: Facts) -> Iterator[Finding]:
+def stray_endpoint_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Yield a finding if a given endpoint belongs to no member.
 
     It yields none while a member does not answer, because the endpoint may be a tunnel to that one.
     """
-    if not facts.strays or any(member.error for member in facts.members):
+    if not facts.stray_endpoints or any(member.error for member in facts.members):
         return
     is_even = len(facts.voters) % 2 == 0
-    wrong = Step("If the address is wrong or out of date, leave it out.")
-    removed = Step(
+    wrong = AdviceStep("If the address is wrong or out of date, leave it out.")
+    removed = AdviceStep(
         "A member that was removed exits at each start, and cannot rejoin with its old data. To bring it "
         f"back, keep a copy of that data, add the member {_ADD}",
-        effect=Effect.SETS_FLAG,
+        effect=StepEffect.SETS_FLAG,
     )
     # An even number of voters suggests that one is missing.
     first, second = (removed, wrong) if is_even else (wrong, removed)
-    steps = first, replace(second, role=Role.ALTERNATIVE)
+    steps = first, replace(second, role=StepPurpose.ALTERNATIVE)
     yield Finding(
-        State.AT_RISK if is_even else State.WORKS,
-        f"no member of this cluster answers at {', '.join(facts.strays)}, and the member list does not "
+        FindingLevel.AT_RISK if is_even else FindingLevel.WORKS,
+        f"no member of this cluster answers at {', '.join(facts.stray_endpoints)}, and the member list does not "
         "name that address.",
         steps=steps,
     )

@@ -2,16 +2,16 @@
 
 A *symptom* is a failed check of latency or memory. A *load* is something that stands out in a member's metrics,
 such as many watches or large reads. `measuring/examination.py` collects the loads with `loads_behind`, and
-`conclusions.py` calls `overloaded`.
+`conclusions.py` calls `overload_findings`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from etcdmaint.diagnosis.facts import Facts, Finding, State, Step
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel
 from etcdmaint.diagnosis.findings.membership import distant_leader_findings
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.health.check_result import Check, CheckName
 from etcdmaint.health.checks import symptoms
 from etcdmaint.health.checks.load import Load, LoadKind, loads_of, overview
@@ -65,7 +65,7 @@ def loads_behind(survey: Survey) -> tuple[tuple[CheckName, str, Load], ...]:
     return tuple(rows)
 
 
-def overloaded(facts: Facts) -> Iterator[Finding]:
+def overload_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Report a distant leader, slow answers and much memory, as one finding if they have the same cause."""
     failed = {check.name: check for check in facts.checks if check.has_failed}
     slow = [failed[name] for name in _SLOWNESS if name in failed]
@@ -103,20 +103,20 @@ def overloaded(facts: Facts) -> Iterator[Finding]:
         yield _unexplained("etcd is large in memory.", large, facts, CheckName.MEMORY, advice)
 
 
-def _loads_for(facts: Facts, symptom: CheckName) -> list[tuple[str, Load]]:
+def _loads_for(facts: DiagnosisFacts, symptom: CheckName) -> list[tuple[str, Load]]:
     """Return the loads that stand out for this symptom, each with its member's name."""
     rows = ((name, load) for check, name, load in facts.loads if check is symptom)
     return [(name, load) for name, load in rows if load.kind is not LoadKind.OTHER]
 
 
-def _finding(lead: str, checks: list[Check], cause: str, steps: Iterable[Step]) -> Finding:
-    state = State.AT_RISK if any(each.urgent for each in checks) else State.WORKS
+def _finding(lead: str, checks: list[Check], cause: str, steps: Iterable[AdviceStep]) -> Finding:
+    state = FindingLevel.AT_RISK if any(each.urgent for each in checks) else FindingLevel.WORKS
     summary = " ".join((lead, *(f"{each.message}." for each in checks)))
     return Finding(state, summary, cause, steps=tuple(dict.fromkeys(steps)))
 
 
 def _explained(
-    lead: str, checks: list[Check], facts: Facts, loads: list[tuple[str, Load]]
+    lead: str, checks: list[Check], facts: DiagnosisFacts, loads: list[tuple[str, Load]]
 ) -> Finding:
     """Return the finding that blames these loads, with a step against each."""
     cause = " ".join(f"{name}: {load.text}." for name, load in loads)
@@ -125,16 +125,16 @@ def _explained(
     return _finding(lead, checks, f"probably the load. {cause}", steps)
 
 
-def _step(kind: LoadKind, *, has_short_log: bool) -> Step:
+def _step(kind: LoadKind, *, has_short_log: bool) -> AdviceStep:
     text = _ADVICE[kind]
-    effect = Effect.NONE
+    effect = StepEffect.NONE
     if kind is LoadKind.RAFT_LOG:
-        text, effect = (_SHORT_LOG, effect) if has_short_log else (text, Effect.RECONFIGURES)
-    return Step(text, effect=effect)
+        text, effect = (_SHORT_LOG, effect) if has_short_log else (text, StepEffect.RECONFIGURES)
+    return AdviceStep(text, effect=effect)
 
 
 def _unexplained(
-    lead: str, checks: list[Check], facts: Facts, symptom: CheckName, advice: str
+    lead: str, checks: list[Check], facts: DiagnosisFacts, symptom: CheckName, advice: str
 ) -> Finding:
     """Return the finding for a symptom that no load explains, with the members' figures."""
     figures = [f"{name}: {load.text}." for check, name, load in facts.loads if check is symptom]
@@ -143,5 +143,5 @@ def _unexplained(
         lead,
         checks,
         " ".join(("not known.", reason, *figures)),
-        [Step(advice, effect=Effect.MEASURES)],
+        [AdviceStep(advice, effect=StepEffect.MEASURES)],
     )

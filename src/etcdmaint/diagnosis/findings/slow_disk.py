@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.etcd import offline_commands
 from etcdmaint.health.check_result import Check, CheckName
 
@@ -19,22 +19,24 @@ _ADVICE = (
 )
 
 
-def slow_now(facts: Facts) -> Iterator[Finding]:
+def slow_disk_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Yield the finding for a disk that is slow, as far as the latest measurements show."""
     worst = facts.slow_disk
     if (failed := _failed(facts)) and not (worst and worst.is_over):
-        state = State.AT_RISK if any(each.urgent for each in failed) else State.WORKS
-        step = Step(_ADVICE, effect=Effect.RESTARTS_MEMBERS)
+        state = FindingLevel.AT_RISK if any(each.urgent for each in failed) else FindingLevel.WORKS
+        step = AdviceStep(_ADVICE, effect=StepEffect.RESTARTS_MEMBERS)
         yield Finding(state, f"slow disk. {worst or failed[0].message}.", steps=(step,))
 
 
-def slow_earlier(facts: Facts) -> Iterator[Finding]:
+def past_slow_disk_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Yield the finding for a disk that was slow, but not recently. It goes after all others."""
     if _failed(facts) and (worst := facts.slow_disk) and worst.is_over:
-        step = Step(f"If it returns: {_ADVICE}", role=Role.DETAIL, effect=Effect.RESTARTS_MEMBERS)
-        yield Finding(State.WORKS, f"slow disk in the past. {worst}.", steps=(step,))
+        step = AdviceStep(
+            f"If it returns: {_ADVICE}", role=StepPurpose.DETAIL, effect=StepEffect.RESTARTS_MEMBERS
+        )
+        yield Finding(FindingLevel.WORKS, f"slow disk in the past. {worst}.", steps=(step,))
 
 
-def _failed(facts: Facts) -> list[Check]:
+def _failed(facts: DiagnosisFacts) -> list[Check]:
     of_disk = CheckName.WAL_FSYNC, CheckName.BACKEND_COMMIT
     return [each for each in facts.checks if each.name in of_disk and each.has_failed]

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
+from etcdmaint.diagnosis.model.effects import StepEffect
 
 
-def crash_looping(states: Mapping[str, str], flags: str, logs: str) -> Finding:
+def crash_loop_finding(states: Mapping[str, str], flags: str, logs: str) -> Finding:
     """Return the finding that advises a rescue, which waits for the Pods.
 
     `states` describes each stopped Pod, by its name. `flags` lead a command to this etcd. `logs` is the command
@@ -22,19 +22,19 @@ def crash_looping(states: Mapping[str, str], flags: str, logs: str) -> Finding:
         for state, names in names_by_state.items()
     )
     steps = (
-        Step(
+        AdviceStep(
             "Run the rescue. It waits for the Pods, checks whether etcd is full, and asks before any change:",
-            Facts(members=(), flags=flags).command("rescue"),
-            effect=Effect.RESCUES,
+            DiagnosisFacts(members=(), flags=flags).command("rescue"),
+            effect=StepEffect.RESCUES,
         ),
-        Step(
+        AdviceStep(
             "While it waits, look for another cause in etcd's last log:",
             logs,
-            role=Role.SEQUEL,
-            effect=Effect.MEASURES,
+            role=StepPurpose.SEQUEL,
+            effect=StepEffect.MEASURES,
         ),
     )
     cause = "not known. etcd may be full: the Pods have a probe that can restart a full etcd."
     return Finding(
-        State.NO_MAJORITY, " ".join(("etcd serves nothing.", *sentences)), cause, steps=steps
+        FindingLevel.NO_MAJORITY, " ".join(("etcd serves nothing.", *sentences)), cause, steps=steps
     )

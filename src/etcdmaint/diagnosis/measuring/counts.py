@@ -1,10 +1,10 @@
 """Turns the counts of keys and writes that `diagnose` has read into the inputs of its conclusions.
 
-`Facts` has all that is known about one etcd. An `Evidence` is one row that names a cause: a *group* of objects,
+`DiagnosisFacts` has all that is known about one etcd. An `ObjectGroup` is one row that names a cause: a *group* of objects,
 by resource, namespace and writer, with its share of the bytes or writes. An example is "secrets in namespace
 ci, written by helm: 60 %". *Live* data are the current values, and *old* revisions are the history.
 
-`examination.py` reads a running etcd, and `file_examination.py` a database file. Both build their `Facts` with
+`examination.py` reads a running etcd, and `file_examination.py` a database file. Both build their `DiagnosisFacts` with
 these functions, and `conclusions.py` derives the findings. No I/O is done here.
 """
 
@@ -17,11 +17,11 @@ from dataclasses import replace
 from etcdmaint.clock import SystemClock
 from etcdmaint.diagnosis.analysis.top_writers import (
     MAX_ROWS,
-    significant,
+    significant_groups,
     top_by_bytes,
     top_by_writes,
 )
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.model.ties import ActivityWithTies
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.etcd.types import KeyValue
@@ -33,44 +33,44 @@ from etcdmaint.storage.usage import SpaceByOwner, entry_file_bytes
 from etcdmaint.storage.writes.activity import GroupWrites, WriteActivity, Writes
 
 
-def of_summary(report: ClusterSummary) -> Facts:
+def facts_from_summary(report: ClusterSummary) -> DiagnosisFacts:
     """Return the first facts, from the cluster's status alone: members, alarms, checks and compaction."""
     history = report.history
-    return Facts(
+    return DiagnosisFacts(
         members=report.members,
         cluster_id=report.cluster_id,
-        majority=report.read_error is None,
+        quorum_read_succeeded=report.read_error is None,
         alarms=frozenset(report.alarms).union(*(member.alarms for member in report.members)),
         armed_alarms=report.armed_alarms,
         checks=report.checks,
         just_compacted=bool(
             history and history.compacted_revision and history.uncompacted_revisions <= 2
         ),
-        never_compacted=history.uncompacted_revisions
+        revisions_if_never_compacted=history.uncompacted_revisions
         if history and not history.compacted_revision
         else 0,
         # kube-apiserver's compact_rev_key names a revision that etcd has not compacted.
-        only_announced=bool(
+        compaction_only_announced=bool(
             history and (history.key_revision or 0) > max(history.compacted_revision, 1)
         ),
     )
 
 
 def with_live(
-    facts: Facts,
+    facts: DiagnosisFacts,
     live: SpaceByOwner,
     samples: Sequence[ResourceSample],
     size: ByteRange | None,
     *,
     by_namespace: bool = True,
-) -> Facts:
+) -> DiagnosisFacts:
     """Return `facts` with the size of the live data and its largest groups.
 
     - `live`: the counted keys and values. If they are extrapolated from `samples`, a resource's row comes
       from its sample, which has the exact number of objects.
     - `size`: the bytes that all live data takes of the file. Values share pages, so a counted group gets a
       proportional part: if 800 MB of values take 1,000 MB, a group of 200 MB is shown with 250 MB.
-    - `by_namespace`: whether to fill `Facts.stored`. That can have thousands of rows, which only the treemap
+    - `by_namespace`: whether to fill `DiagnosisFacts.stored`. That can have thousands of rows, which only the treemap
       shows.
     """
     total = size.likely if size else live.bytes
@@ -80,12 +80,12 @@ def with_live(
 
     resources = {group.resource for group in live.groups.counts}
     sample_of = {each.group.resource: each for each in samples if each.group.resource in resources}
-    largest = significant(
+    largest = significant_groups(
         _row_of_sample(
             sample_of[group.resource], max(live.bytes, sum(each.bytes for each in samples))
         )
         if group.resource in sample_of
-        else Evidence(
+        else ObjectGroup(
             resource=group.resource,
             namespace=group.namespace,
             writer=group.by,
@@ -98,44 +98,47 @@ def with_live(
     # These rows are key prefixes, not Kubernetes resources.
     subtrees = frozenset(each.resource for each in largest) - resources
     stored = tuple(
-        Evidence(group.resource, group.namespace, objects=count.values, bytes=scaled(count.bytes))
+        ObjectGroup(
+            group.resource, group.namespace, objects=count.values, bytes=scaled(count.bytes)
+        )
         for group, count in (live.by_namespace().items() if by_namespace else ())
     )
     return replace(
         facts,
-        live=total,
-        live_range=size,
+        live_bytes=total,
+        live_bytes_range=size,
         value_faults=live.faults,
-        framed=live.framed,
+        frame_encrypted_by_resource=live.framed,
         stored=stored,
-        largest=largest,
-        subtrees=subtrees,
-        kubernetes=bool(resources),
+        largest_groups=largest,
+        non_kubernetes_prefixes=subtrees,
+        is_kubernetes=bool(resources),
         has_helm=any(
             by == "helm" and name.endswith("secrets") for name, _, by in live.groups.counts
         ),
     )
 
 
-def with_writers(facts: Facts, now: WriteActivity) -> Facts:
-    """Return `facts` with the current write rates and top writers, from `now`, a watch of the writes."""
+def with_writers(facts: DiagnosisFacts, activity: WriteActivity) -> DiagnosisFacts:
+    """Return `facts` with the current write rates and top writers, from `activity`, a watch of the writes."""
     return replace(
         facts,
-        writers=top_by_writes(now),
+        writers=top_by_writes(activity),
         # New objects are less than half of the written bytes. The rest replaces values, and becomes history.
-        rewriting=2 * now.count_to_rate_factor * now.net_new_bytes < now.bytes_per_second,
-        growing=top_by_bytes(now),
-        writes_per_second=now.writes_per_second,
-        bytes_per_second=now.bytes_per_second,
+        writes_are_mostly_updates=2 * activity.count_to_rate_factor * activity.net_new_bytes
+        < activity.bytes_per_second,
+        most_written_groups=top_by_bytes(activity),
+        writes_per_second=activity.writes_per_second,
+        bytes_per_second=activity.bytes_per_second,
     )
 
 
-def of_old(
+def most_history_groups_of(
     revisions: Iterable[tuple[KeyValue, float]],
     size: int,
     object_reader: ObjectReader,
     is_of_deletion: Callable[[KeyValue], bool],
-) -> tuple[Evidence, ...]:
+) -> tuple[ObjectGroup, ...]:
     """Return the groups that have most of the `size` bytes of old revisions.
 
     `revisions` is a sample: each entry comes with the number of revisions that it represents. `is_of_deletion`
@@ -156,7 +159,7 @@ def of_old(
             each.writes += weight
             each.bytes += entry_bytes
 
-    def is_deleted(row: Evidence) -> bool:
+    def is_deleted(row: ObjectGroup) -> bool:
         """Return whether deletions have left more than half of this row's bytes."""
         groups = [
             each
@@ -168,10 +171,10 @@ def of_old(
         return 2 * sum(deleted_bytes[each] for each in groups) > row_bytes
 
     rows = top_by_bytes(history, size)
-    return tuple(replace(each, is_deleted=is_deleted(each)) for each in rows)
+    return tuple(replace(each, is_left_by_deletion=is_deleted(each)) for each in rows)
 
 
-def _row_of_sample(sample: ResourceSample, live_bytes: int) -> Evidence:
+def _row_of_sample(sample: ResourceSample, live_bytes: int) -> ObjectGroup:
     """Return the row for a sampled resource, with its percentage of `live_bytes`.
 
     The row names a writer only if that writer has over half of the bytes. It is narrowed to one namespace by
@@ -184,7 +187,7 @@ def _row_of_sample(sample: ResourceSample, live_bytes: int) -> Evidence:
     )
     in_one_namespace = namespace_bytes * 2 > sample.bytes
     size = namespace_bytes if in_one_namespace else sample.bytes
-    return Evidence(
+    return ObjectGroup(
         resource=group.resource,
         namespace=group.namespace if in_one_namespace else "",
         writer=group.by,

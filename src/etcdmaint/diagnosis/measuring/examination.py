@@ -1,8 +1,8 @@
-"""Gathers the `Facts` of a diagnosis from a running etcd. It changes nothing.
+"""Gathers the `DiagnosisFacts` of a diagnosis from a running etcd. It changes nothing.
 
 The command `diagnose` first takes a *survey*: every member's status and /metrics. `Examination.facts` then
 measures what one member stores, watches the writes for some seconds, and runs the health checks on the result.
-A measurement that fails or takes too long is listed in `Facts.unknown`, and the others go on. `conclusions.py`
+A measurement that fails or takes too long is listed in `DiagnosisFacts.unknown`, and the others go on. `conclusions.py`
 turns the facts into findings.
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE. *Quota protection* compacts
@@ -31,17 +31,22 @@ from etcdmaint.diagnosis.analysis.missed_writes import (
 )
 from etcdmaint.diagnosis.analysis.snapshots import members_with_snapshot
 from etcdmaint.diagnosis.analysis.time_left import time_left
-from etcdmaint.diagnosis.facts import Facts
-from etcdmaint.diagnosis.findings.fragmentation import is_due
+from etcdmaint.diagnosis.facts import DiagnosisFacts
+from etcdmaint.diagnosis.findings.fragmentation import is_due_for_defrag
 from etcdmaint.diagnosis.findings.gateways import with_gateways
 from etcdmaint.diagnosis.findings.overload import loads_behind
 from etcdmaint.diagnosis.measuring import counts as evidence
 from etcdmaint.diagnosis.measuring.compactor import history_stays, with_roles
 from etcdmaint.diagnosis.measuring.contents import ContentsReader, best_effort
 from etcdmaint.diagnosis.model.growth import NOISE_BYTES, growth_since
-from etcdmaint.diagnosis.model.pace import HOUR, GrowthSigns, TurnoverActivity, pace_of
+from etcdmaint.diagnosis.model.pace import (
+    HOUR,
+    GrowthSigns,
+    TurnoverActivity,
+    estimate_growth_rates,
+)
 from etcdmaint.diagnosis.remedies.brake import has_brake_policy
-from etcdmaint.diagnosis.remedies.writers import next_fill_warning
+from etcdmaint.diagnosis.remedies.writers import describe_refill_risk
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
@@ -120,22 +125,25 @@ class Examination:
         self,
         compare_hashes: Callable[[], Awaitable[Comparison]] | None,
         compare_cache: Callable[[], Awaitable[Comparison]],
-    ) -> Facts:
-        """Return what could be measured. What could not is listed in `Facts.unknown`.
+    ) -> DiagnosisFacts:
+        """Return what could be measured. What could not is listed in `DiagnosisFacts.unknown`.
 
         `compare_hashes` compares the members' checksums, and `compare_cache` the API server's cache with etcd.
         """
         has_leader = any(status.leader for _, _, status in self.survey.answers())
-        facts = evidence.of_summary(self.report)
+        facts = evidence.facts_from_summary(self.report)
         compacting = frozenset(
             each.name for each in readings(self.survey) if each.latest_metrics.is_compacting
         )
         facts = replace(
-            facts, majority=self.survey.has_quorum, has_leader=has_leader, compacting=compacting
+            facts,
+            quorum_read_succeeded=self.survey.has_quorum,
+            has_leader=has_leader,
+            compacting=compacting,
         )
         if (member_id := self._member_to_read()) is not None:
             facts = await self._measure_member(facts, member_id)
-        if facts.kubernetes and facts.majority:
+        if facts.is_kubernetes and facts.quorum_read_succeeded:
             self.survey = replace(self.survey, cache=await compare_cache())
         if compare_hashes is not None:
             # Last, so that the members' latencies do not include it.
@@ -148,7 +156,7 @@ class Examination:
             checks=tuple(_judge_by_old_bytes(each, facts) for each in run_checks(self.survey)),
             # Members that have started in the last 15 minutes, and whose writes since are under a tenth of
             # their size in use.
-            restarted=tuple(
+            just_restarted_members=tuple(
                 each.name
                 for each in readings(self.survey)
                 if (each.uptime or RECENT_SECONDS) < RECENT_SECONDS
@@ -167,16 +175,20 @@ class Examination:
             unknown=tuple(self._unknown),
         )
         # Old revisions are not being compacted, so find out whether a missing role in etcd is the reason.
-        if member_id is not None and facts.majority and history_stays(facts, self.survey):
+        if (
+            member_id is not None
+            and facts.quorum_read_succeeded
+            and history_stays(facts, self.survey)
+        ):
             metrics = self.survey.latest_scrape.members.get(member_id)
             facts = await with_roles(facts, self.cluster.client(member_id), metrics)
         return facts
 
-    async def is_overtaken(self, facts: Facts) -> bool:
+    async def is_overtaken(self, facts: DiagnosisFacts) -> bool:
         """Return whether a rescue has ended since these facts were gathered, so that they are outdated."""
         if (
             AlarmKind.NOSPACE in facts.alarms
-            and facts.majority
+            and facts.quorum_read_succeeded
             and (member_id := self._member_to_read())
         ):
             client = self.cluster.client(member_id)
@@ -184,11 +196,11 @@ class Examination:
                 alarms = await client.alarms(timeout=_METRICS_SECONDS)
                 if all(each.kind is not AlarmKind.NOSPACE for each in alarms):
                     return True
-                if facts.ticket_held:
+                if facts.rescue_lock_is_held:
                     return not (await read_tickets(client, timeout=_METRICS_SECONDS)).held
         return False
 
-    async def _measure_member(self, facts: Facts, member_id: int) -> Facts:
+    async def _measure_member(self, facts: DiagnosisFacts, member_id: int) -> DiagnosisFacts:
         """Add all that is read from one member: its contents, the writes, and the state of etcdmaint there."""
         client = self.cluster.client(member_id)
         status = self.survey.observation.status(member_id)
@@ -196,12 +208,14 @@ class Examination:
         # Before anything slow: a rescue may end meanwhile.
         facts = await self._with_rescue_signs(facts, client)
         link = (
-            await _link_to(client) if facts.majority else await RequestPipeline.for_member(client)
+            await _link_to(client)
+            if facts.quorum_read_succeeded
+            else await RequestPipeline.for_member(client)
         )
         self.counting_seconds = link.time_limit_for(self.counting_seconds)
         facts = replace(facts, round_trip=link.round_trip_seconds)
         # The read needs a majority. A plan under NOSPACE leaves the prediction to the rescue.
-        if facts.majority and AlarmKind.NOSPACE not in facts.alarms:
+        if facts.quorum_read_succeeded and AlarmKind.NOSPACE not in facts.alarms:
             turns = await read_turns_for_advice(self.cluster, SystemClock().now())
             facts = replace(facts, turns=turns)
         sampler = LeaseSampler(SystemClock(), self.counting_seconds)
@@ -216,9 +230,9 @@ class Examination:
             link,
         )
         facts = await contents.add_to(facts, self.report.history, metrics.put_bytes)
-        if facts.kubernetes:
+        if facts.is_kubernetes:
             facts = await self._with_installed(facts, client)
-        facts = replace(facts, protected=await self._is_protected(client))
+        facts = replace(facts, has_quota_protection=await self._is_protected(client))
         every = READ_INTERVAL_SECONDS
         if AlarmKind.NOSPACE in facts.alarms and not self.exits_when_full:
             self.watching_seconds = min(self.watching_seconds, _WATCH_WHEN_FULL)
@@ -226,24 +240,24 @@ class Examination:
         written, strays = await asyncio.gather(
             self._with_writes(facts, member_id, every), self._stray_endpoints()
         )
-        facts = await contents.with_submitters(replace(written, strays=strays))
+        facts = await contents.with_submitters(replace(written, stray_endpoints=strays))
         # Some seconds have passed, so a second reading shows which leases are renewed.
         if facts.lease_sample:
             facts = await self._with_leases(facts, sampler)
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
         facts = await self._with_rescue_signs(facts, client)
-        why = next_fill_warning(self.survey, self.target, facts.old or 0)
-        return replace(facts, next_fill=why)
+        why = describe_refill_risk(self.survey, self.target, facts.history_bytes or 0)
+        return replace(facts, refill_risk=why)
 
-    async def _with_installed(self, facts: Facts, client: MemberClient) -> Facts:
+    async def _with_installed(self, facts: DiagnosisFacts, client: MemberClient) -> DiagnosisFacts:
         """Add which parts of etcdmaint the Kubernetes of this etcd has."""
         keyspace = self.object_reader.keyspace
         async with self._best_effort("What gateways have compressed", self.counting_seconds / 2):
             prefix = keyspace.root.decode("utf-8", "replace")
             facts = await with_gateways(facts, client, prefix)
         async with self._best_effort("Whether brakes are installed", self.counting_seconds / 2):
-            facts = replace(facts, brake_policy=await has_brake_policy(client, keyspace))
+            facts = replace(facts, has_brake_policy=await has_brake_policy(client, keyspace))
             key = keyspace.key(_CONNECTION_CRD)
             defined = await client.range(key, count_only=True, serializable=True)
             return replace(facts, has_operator=bool(defined.count))
@@ -261,11 +275,12 @@ class Examination:
         ranked = ((not s.is_learner, s.raft_applied_index, i) for i, _, s in self.survey.answers())
         return best[2] if (best := max(ranked, default=None)) else None
 
-    async def _with_leases(self, facts: Facts, sampler: LeaseSampler) -> Facts:
+    async def _with_leases(self, facts: DiagnosisFacts, sampler: LeaseSampler) -> DiagnosisFacts:
         """Sample the leases if the leader's defragmentation may be advised. A second call finds renewals."""
         observation = replace(self.survey.observation, metrics=self.survey.latest_scrape.members)
         may_be_defragmented = any(
-            is_due(each) or each.usage > NEARLY_FULL_SHARE for each in facts.measured
+            is_due_for_defrag(each) or each.usage > NEARLY_FULL_SHARE
+            for each in facts.members_with_sizes
         )
         if (
             may_be_defragmented
@@ -283,7 +298,9 @@ class Examination:
                 )
         return facts
 
-    async def _with_rescue_signs(self, facts: Facts, client: MemberClient) -> Facts:
+    async def _with_rescue_signs(
+        self, facts: DiagnosisFacts, client: MemberClient
+    ) -> DiagnosisFacts:
         """Under NOSPACE, add the signs that a rescue is running. Those of an earlier call stay.
 
         A *ticket* is a key, written in advance, that replaces the lock while etcd refuses writes.
@@ -291,17 +308,23 @@ class Examination:
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
         with suppress(EtcdError):
-            if facts.majority:
+            if facts.quorum_read_succeeded:
                 tickets = await read_tickets(client, timeout=self.counting_seconds)
                 # `facts.held`: quota protection is on hold, and leaves the rescue to a person. `tickets.held`
                 # is something else: a client has the lock now.
-                facts = replace(facts, held=tickets.hold_is_recorded and not tickets.held)
+                facts = replace(
+                    facts, protection_is_on_hold=tickets.hold_is_recorded and not tickets.held
+                )
                 if tickets.held:
-                    return replace(facts, ticket_held=True, rescuing=_TICKET_HELD)
+                    return replace(
+                        facts, rescue_lock_is_held=True, sign_of_running_rescue=_TICKET_HELD
+                    )
         # Only quota protection writes tickets, and a busy etcd may not answer that read.
         busy = [each.name for each in readings(self.survey) if each.latest_metrics.is_compacting]
-        if busy and facts.just_compacted and not facts.rescuing:
-            return replace(facts, rescuing=f"{busy[0]} is dropping all history, as in a rescue.")
+        if busy and facts.just_compacted and not facts.sign_of_running_rescue:
+            return replace(
+                facts, sign_of_running_rescue=f"{busy[0]} is dropping all history, as in a rescue."
+            )
         return facts
 
     async def _is_protected(self, client: MemberClient) -> bool | None:
@@ -328,7 +351,7 @@ class Examination:
     def _best_effort(self, what: str, seconds: float) -> AbstractAsyncContextManager[None]:
         return best_effort(self._unknown, what, seconds)
 
-    async def _watch_writes(self, facts: Facts, member_id: int) -> WriteActivity:
+    async def _watch_writes(self, facts: DiagnosisFacts, member_id: int) -> WriteActivity:
         """Watch the writes for `watching_seconds`. A failure is listed as unknown, and the rest is kept."""
         activity = TurnoverActivity(SystemClock(), self.object_reader)
         try:
@@ -337,7 +360,7 @@ class Examination:
                     await follow(_OneMember(self.cluster, self.cluster.client(member_id)), activity)
         except EtcdmaintError as error:
             self._unknown.append(f"Who writes: {error}.")
-            if facts.majority:
+            if facts.quorum_read_succeeded:
                 # Still wait, so that the metrics around the watch show the growth.
                 await asyncio.sleep(self.watching_seconds - activity.seconds)
         return activity
@@ -358,7 +381,9 @@ class Examination:
         await asyncio.gather(*map(ask, member_ids))
         return statuses
 
-    async def _with_writes(self, facts: Facts, member_id: int, every: float) -> Facts:
+    async def _with_writes(
+        self, facts: DiagnosisFacts, member_id: int, every: float
+    ) -> DiagnosisFacts:
         """Add the writers, the growth and the time until etcd is full, and update `survey`.
 
         The writes are watched, and a read is timed `every` so many seconds, between two readings of the
@@ -371,7 +396,7 @@ class Examination:
         answering = [each for each, _, _ in self.survey.answers()]
         earlier = await self._scrape([*{*surveyed, *answering}])
         async with TaskGroup() as group:
-            timing = self.watching_seconds if facts.majority else 0.0
+            timing = self.watching_seconds if facts.quorum_read_succeeded else 0.0
             reads = group.create_task(time_reads(self.cluster, timing, every))
             activity = await self._watch_writes(facts, member_id)
         facts = evidence.with_writers(facts, activity)
@@ -397,12 +422,12 @@ class Examination:
             at=survey_scrape.at,
             in_use_growth=growth,
             file_growth=file_growth,
-            live=facts.live or 0,
-            old=facts.old or 0,
-            kubernetes=facts.kubernetes,
-            may_be_protected=facts.protected is not False,
+            live=facts.live_bytes or 0,
+            old=facts.history_bytes or 0,
+            kubernetes=facts.is_kubernetes,
+            may_be_protected=facts.has_quota_protection is not False,
         )
-        pace = pace_of(self.report, activity, signs)
+        pace = estimate_growth_rates(self.report, activity, signs)
         full_in, full_by = time_left(self.report, pace, activity.seconds)
         # Without /metrics, only the statuses show the growth.
         measured = MeasuredWrites(seconds=elapsed, put=None, in_use=by_status.in_use)
@@ -412,11 +437,11 @@ class Examination:
                 seconds=seconds, put=put, in_use=_in_use_growth(before, after)
             )
         facts = without_minor_writers(
-            replace(facts, growth=growth_by_member, pace=pace), activity, measured
+            replace(facts, growth=growth_by_member, growth_rates=pace), activity, measured
         )
         self._unknown += what_was_missed(facts, activity)
         snapshot_fills_etcd = any(
-            facts.growth_of(each).full_in < HOUR for each in members_with_snapshot(facts)
+            facts.growth_of(each).seconds_until_full < HOUR for each in members_with_snapshot(facts)
         )
         if (
             self.report.forecast is None
@@ -426,10 +451,14 @@ class Examination:
             self._unknown.append(
                 "When etcd will be full: that takes hours of measurements. To see those of the operator, "
                 "name etcd only by --connection."
-                + (f" {facts.pace.seen}" if facts.pace and facts.pace.history_rate else "")
+                + (
+                    f" {facts.growth_rates.description}"
+                    if facts.growth_rates and facts.growth_rates.history_bytes_per_second
+                    else ""
+                )
             )
         full_in = full_in and max(full_in - elapsed, 0)
-        return replace(facts, full_in=full_in, full_by=full_by)
+        return replace(facts, seconds_until_full=full_in, forecast_basis=full_by)
 
 
 async def _link_to(client: MemberClient) -> RequestPipeline:
@@ -458,7 +487,7 @@ def _in_use_growth(before: MemberMetrics | None, after: MemberMetrics | None) ->
     return grown if moving and grown > NOISE_BYTES else 0
 
 
-def _judge_by_old_bytes(check: Check, facts: Facts) -> Check:
+def _judge_by_old_bytes(check: Check, facts: DiagnosisFacts) -> Check:
     """Judge a failed compaction check again by the bytes of old revisions, which the check cannot know.
 
     It passes if they take under a tenth of the live data, unless live data explains too little of the size in
@@ -466,16 +495,16 @@ def _judge_by_old_bytes(check: Check, facts: Facts) -> Check:
     check is returned as it is.
     """
     member = facts.fullest
-    old = facts.old
+    old = facts.history_bytes
     if check.name is not CheckName.COMPACTION or not check.has_failed or not member or old is None:
         return check
-    non_live_bytes = (member.db_size_in_use or 0) - (facts.live or 0)
-    if facts.old_is_partial:
+    non_live_bytes = (member.db_size_in_use or 0) - (facts.live_bytes or 0)
+    if facts.history_omits_deleted_keys:
         old = max(old, non_live_bytes)
     if (
-        facts.live is not None
+        facts.live_bytes is not None
         # The second term allows for half-empty pages: only half of the size in use must be explained.
-        and 10 * max(old, (member.db_size_in_use or 0) // 2 - facts.live) < facts.live
+        and 10 * max(old, (member.db_size_in_use or 0) // 2 - facts.live_bytes) < facts.live_bytes
     ):
         return check.name.passed(f"old revisions take only about {format_size(old)}")
     return replace(check, urgent=check.urgent and 10 * non_live_bytes > (member.quota or 0))

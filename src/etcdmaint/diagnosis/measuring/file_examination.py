@@ -1,10 +1,10 @@
-"""Gathers the `Facts` of a diagnosis from a snapshot, or from the database of a stopped member.
+"""Gathers the `DiagnosisFacts` of a diagnosis from a snapshot, or from the database of a stopped member.
 
 This serves `diagnose --file`, and a host whose member does not answer. The file is read whole, so its sizes
 need no sample. `examination.py` does the same for a running etcd.
 
 *Live* data are the current values, and `picks` a sample of them. A *group* is objects of one resource. Its
-`kin` is the subgroup that shares an owner, a finished phase or a name prefix, and its `runs` are the workflow
+`kin` is the subgroup that shares an owner, a finished phase or a name prefix, and its `workflow_runs` are the workflow
 runs of Argo or Tekton behind it. Objects are *disposable* if deleting them is known to set nothing off.
 
 A *frame* is a compressed value. `file` is the database, and `files` what is known of the member's files around
@@ -21,9 +21,9 @@ from pathlib import Path
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, resource_display_name
-from etcdmaint.diagnosis.analysis.groups import may_be_deleted, sample_to_judge, with_disposal
+from etcdmaint.diagnosis.analysis.groups import may_be_deleted, sample_to_judge, with_purge_sample
 from etcdmaint.diagnosis.analysis.top_writers import top_by_bytes
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.measuring import counts as evidence
 from etcdmaint.diagnosis.measuring import owners
 from etcdmaint.diagnosis.model.ties import ActivityWithTies
@@ -56,8 +56,8 @@ def facts_of_file(
     quota: int | None,
     *,
     by_namespace: bool,
-) -> Facts:
-    """Read a file whole, with every bucket. `by_namespace` fills `Facts.stored`. Raises InvalidInput."""
+) -> DiagnosisFacts:
+    """Read a file whole, with every bucket. `by_namespace` fills `DiagnosisFacts.stored`. Raises InvalidInput."""
     keyspace = object_reader.keyspace
     live_usage = SpaceByOwner(object_reader)
     footprint = Footprint()
@@ -101,34 +101,36 @@ def facts_of_file(
         defragmenting=None,
         error=None,
     )
-    facts = Facts(
+    facts = DiagnosisFacts(
         members=(member,),
         alarms=frozenset(alarm_kinds).union([AlarmKind.NOSPACE] * is_refusing),
         file=files,
-        directory_disk=measure_directory(file.path.absolute().parent)
+        data_directory_disk=measure_directory(file.path.absolute().parent)
         if files.in_directory
         else None,
         file_fault=damage,
         frames=frames,
-        old=old_bytes,
-        other=other_buckets,
-        slack=max(in_use - other_buckets.total() - live_size.likely - old_bytes, 0),
+        history_bytes=old_bytes,
+        non_key_bytes=other_buckets,
+        page_slack_bytes=max(in_use - other_buckets.total() - live_size.likely - old_bytes, 0),
         leases=buckets.get(b"lease", (0, 0))[0],
-        rewritten=top_by_bytes(old_writes, old_bytes),
+        most_history_groups=top_by_bytes(old_writes, old_bytes),
         unknown=tuple(_not_checked(file, files, quota)),
         storage_prefix=""
         if keyspace.root == Keyspace().root
         else keyspace.root.decode("utf-8", "surrogateescape"),
     )
     facts = evidence.with_live(facts, live_usage, (), live_size, by_namespace=by_namespace)
-    if not facts.largest:
+    if not facts.largest_groups:
         return facts
     largest = tuple(
         _with_kin(each, picks, file) if may_be_deleted(facts, each) else each
-        for each in facts.largest
+        for each in facts.largest_groups
     )
     facts = replace(
-        facts, largest=largest, undeletable=waiting_for_finalizers(picks, largest[0].resource)
+        facts,
+        largest_groups=largest,
+        undeletable=waiting_for_finalizers(picks, largest[0].resource),
     )
     # Follow the owners of workflow runs upwards, one level in each pass, to find who submits them.
     for _ in range(MAX_OWNER_DEPTH):
@@ -144,7 +146,7 @@ def facts_of_member(
     quota: int | None,
     *,
     by_namespace: bool = True,
-) -> Facts:
+) -> DiagnosisFacts:
     """Read the file of a member that may start at any time, without a lock. Raises InvalidInput.
 
     Damage counts only in a file that has not changed. Otherwise it is read again, as is one that was replaced.
@@ -161,12 +163,14 @@ def facts_of_member(
     )
 
 
-def _with_kin(group: Evidence, picks: ValueSample, file: DatabaseFile) -> Evidence:
+def _with_kin(group: ObjectGroup, picks: ValueSample, file: DatabaseFile) -> ObjectGroup:
     """Return the group with what its sampled objects have in common, and how much of it is disposable."""
     kin = picks.largest_subgroup(group.resource, group.namespace, group.writer)
     may_have_finalizers = picks.may_have_finalizers(group.resource, kin)
     runs = picks.workflow_runs(group.resource, group.namespace)
-    group = replace(group, kin=kin, may_have_finalizers=may_have_finalizers, runs=runs)
+    group = replace(
+        group, subgroup=kin, may_have_finalizers=may_have_finalizers, workflow_runs=runs
+    )
     sample = sample_to_judge(group, picks)
     if not sample:
         return group
@@ -175,11 +179,11 @@ def _with_kin(group: Evidence, picks: ValueSample, file: DatabaseFile) -> Eviden
     certificates = owners.read_from_file(file, object_reader, wanted)
     wanted_releases = releases_of(each.location for each in sample)
     releases = owners.read_releases_from_file(file, object_reader, wanted_releases)
-    return with_disposal(group, disposable_share_by_references(sample, certificates, releases))
+    return with_purge_sample(group, disposable_share_by_references(sample, certificates, releases))
 
 
 def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> Iterator[str]:
-    """Yield the lines for `Facts.unknown`: what this file cannot show."""
+    """Yield the lines for `DiagnosisFacts.unknown`: what this file cannot show."""
     if len(files.members) > 1:
         yield "Who writes now, and whether the other members run and have a majority: a file does not tell."
     else:

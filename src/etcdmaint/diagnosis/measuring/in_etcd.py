@@ -13,7 +13,7 @@ from functools import partial
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.groups import namespace_of, resource_of, selection_of
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import AlarmKind, prefix_end
 from etcdmaint.objects.decoding import decode
@@ -28,10 +28,12 @@ _SILENCE = timedelta(minutes=1)
 
 
 async def with_deletion_in_etcd(
-    facts: Facts, client: MemberClient, object_reader: ObjectReader
-) -> Facts:
+    facts: DiagnosisFacts, client: MemberClient, object_reader: ObjectReader
+) -> DiagnosisFacts:
     """Add `api_servers_down` and `deletable_in_etcd`. Raises EtcdError and KmsUnavailable."""
-    if prefix := facts.largest[0].resource.rpartition("/")[0]:  # Another cluster shares this etcd.
+    if prefix := facts.largest_groups[0].resource.rpartition("/")[
+        0
+    ]:  # Another cluster shares this etcd.
         object_reader = ObjectReader(Keyspace(prefix.encode()))
     cluster = _Cluster(client, object_reader)
     # Under NOSPACE no Lease can be renewed, so they tell nothing of the time after a rescue.
@@ -40,21 +42,23 @@ async def with_deletion_in_etcd(
             return facts
         facts = replace(facts, api_servers_down=True)
     root = _root_of(object_reader.keyspace)
-    same_cluster = (each for each in facts.largest if each.resource.rpartition("/")[0] == prefix)
-    # Judge the largest group, and any other of which a subgroup (`kin`) was found, such as its Pods' Jobs.
+    same_cluster = (
+        each for each in facts.largest_groups if each.resource.rpartition("/")[0] == prefix
+    )
+    # Judge the largest group, and any other of which a subgroup (`subgroup`) was found, such as its Pods' Jobs.
     deletable = {
         each.resource: root
         for each in same_cluster
-        if (each is facts.largest[0] or each.kin) and await cluster.may_delete(each)
+        if (each is facts.largest_groups[0] or each.subgroup) and await cluster.may_delete(each)
     }
     return replace(facts, deletable_in_etcd=deletable)
 
 
-def deletable_by_kind(facts: Facts, keyspace: Keyspace) -> dict[str, str]:
+def deletable_by_kind(facts: DiagnosisFacts, keyspace: Keyspace) -> dict[str, str]:
     """Return `deletable_in_etcd` without asking etcd. Custom resources are left out: they may have a hook."""
     return {
         each.resource: _root_of(keyspace)
-        for each in facts.largest
+        for each in facts.largest_groups
         if "/" not in each.resource and _is_plain(each)
     }
 
@@ -63,7 +67,7 @@ def _root_of(keyspace: Keyspace) -> str:
     return keyspace.root.decode("utf-8", "surrogateescape").rstrip("/") or "/"
 
 
-def _is_plain(evidence: Evidence) -> bool:
+def _is_plain(evidence: ObjectGroup) -> bool:
     """Whether these are of a built-in kind whose deletion only removes a key."""
     finished = selection_of(evidence).finished
     return not skipped_in_etcd(*resource_of(evidence), finished=finished, is_defined=False)
@@ -100,7 +104,7 @@ class _Cluster:
                 return False
         return bool(renewed) and datetime.now(UTC) - max(renewed) > _SILENCE
 
-    async def may_delete(self, evidence: Evidence) -> bool:
+    async def may_delete(self, evidence: ObjectGroup) -> bool:
         """Return whether these objects may be deleted in etcd.
 
         A custom resource may not if a webhook of its own could refuse the deletion, or if that is not known.

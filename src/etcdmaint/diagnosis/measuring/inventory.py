@@ -17,7 +17,7 @@ from etcdmaint.compression.resources import OTHERS_ROW_NAME
 from etcdmaint.diagnosis.model.deletions import DeletionHistory
 from etcdmaint.diagnosis.old_revisions.draws import KeptHistory
 from etcdmaint.diagnosis.old_revisions.estimate import OldRevisionEstimate
-from etcdmaint.diagnosis.old_revisions.key_history import KeyHistory, Sample
+from etcdmaint.diagnosis.old_revisions.key_history import KeyHistory, RevisionSample
 from etcdmaint.diagnosis.old_revisions.live_keys import LiveKeys
 from etcdmaint.diagnosis.old_revisions.past_reader import probed_reader
 from etcdmaint.diagnosis.old_revisions.rounds import MIN_ROUNDS
@@ -54,8 +54,8 @@ class Inventory:
     - `live`: the counted keys and values. They are exact unless `estimated`.
     - `live_size`: the range of bytes that they take of the file.
     - `samples`: the resources that were only sampled.
-    - `picks`: some values, from which to learn what the largest objects have in common.
-    - `cut_short`: whether the count has not ended. `mixed`: whether it has left folders of an application
+    - `value_sample`: some values, from which to learn what the largest objects have in common.
+    - `cut_short`: whether the count has not ended. `has_unexplored_folders`: whether it has left folders of an application
       unexplored. In both cases, `live_size` reaches up to the size in use.
 
     `count_old` fills these:
@@ -78,13 +78,13 @@ class Inventory:
         self.samples: list[ResourceSample] = []
         self.live_sample: LiveSample | None = None
         """The sample of the live data, once it is finished."""
-        self.picks = ValueSample(in_use, object_reader)
-        self.old: Sample = []
+        self.value_sample = ValueSample(in_use, object_reader)
+        self.old: RevisionSample = []
         self.old_bytes = 0
         self.stand_ins = set[bytes]()
         """The keys in `old` that stand for many others, and must not be blamed themselves."""
         self.deletions = DeletionHistory(object_reader, compacted)
-        self.estimated = self.old_sampled = self.cut_short = self.mixed = False
+        self.estimated = self.old_sampled = self.cut_short = self.has_unexplored_folders = False
         self.half_recounted = False
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
         self.has_unread_history = False
@@ -93,7 +93,7 @@ class Inventory:
         """Whether that sample has left out deleted keys, whose search was too costly or has ended early."""
         self.has_stalled = False
         """Whether that search has ended because etcd passes its keys so slowly."""
-        self.has_clear_leader = True
+        self.has_clear_top_writer = True
         """Whether that sample is precise enough to tell who wrote most."""
         self.was_compacted = False
         """Whether a compaction has dropped the history before it was sampled."""
@@ -150,7 +150,7 @@ class Inventory:
                 least = min(self.live_size.least, sum(map(_min_bytes, resources)))
             self.live_size = ByteRange(least, likely, max(likely, self._in_use))
             # `is_from_few_key_ranges`: the picked values lie next to each other, so they are no random sample.
-            self.estimated = self.cut_short = self.picks.is_from_few_key_ranges = True
+            self.estimated = self.cut_short = self.value_sample.is_from_few_key_ranges = True
         # The first keys of a resource are all in one namespace. So name a namespace only if it was counted.
         self.samples = [
             each
@@ -169,19 +169,19 @@ class Inventory:
         self.samples = sorted(samples, key=lambda each: -each.bytes)
         self.live = SpaceByOwner(self._object_reader)
         self._live_keys = LiveKeys(self.samples)
-        self.picks = ValueSample(self._in_use, self._object_reader)
+        self.value_sample = ValueSample(self._in_use, self._object_reader)
         self.deletions = DeletionHistory(self._object_reader, self._compacted)
         for each in self.samples:
             self._add(_add_to_footprint(each, footprint), _unread_span(each))
         self._set_live_size(footprint, self.samples)
-        self.estimated = self.picks.is_from_few_key_ranges = True
+        self.estimated = self.value_sample.is_from_few_key_ranges = True
 
     def _set_live_size(self, footprint: Footprint, sampled: Iterable[ResourceSample]) -> None:
-        """Set `live_size` and `mixed`. The values of folders that the sample has missed may be of any size."""
+        """Set `live_size` and `has_unexplored_folders`. The values of folders that the sample has missed may be of any size."""
         self.live_size = footprint.estimate()
         mixed = self._sampling.ranges_with_mixed_folders
-        self.mixed = any(each.span in mixed for each in sampled)
-        if self.mixed:
+        self.has_unexplored_folders = any(each.span in mixed for each in sampled)
+        if self.has_unexplored_folders:
             resources = self._sampling.resources
             explored = {span: parts for span, parts in resources.items() if span not in mixed}
             certain_bytes = LiveSample(explored).size.least + sum(
@@ -237,7 +237,7 @@ class Inventory:
     def _add(self, entries: Iterable[tuple[KeyValue, int]], among: Span | None = None) -> None:
         for entry, number in entries:
             self.live.add(entry, number, among)
-            self.picks.add((entry,), number)
+            self.value_sample.add((entry,), number)
             self.deletions.count_live(entry, number)
             self._live_keys.add(entry, number)
 
@@ -276,13 +276,13 @@ class Inventory:
             self.has_skipped_keys = estimate.has_skipped_keys or (
                 len(estimate.rounds) < MIN_ROUNDS and not self.was_compacted
             )
-            self.has_clear_leader = estimate.has_clear_leader
+            self.has_clear_top_writer = estimate.has_clear_top_writer
             self.deletions.count_deleted(self.old)
         with suppress(RevisionCompacted, TimeoutError):
             # Exact counts show whether new keys have replaced the deleted ones.
             for prefix in self.deletions.prefixes():
                 is_crowded = any(each.span[0].startswith(prefix) for each in self._crowded)
-                if reader.may_pass_crowds or not is_crowded:
+                if reader.may_search_crowded_resources or not is_crowded:
                     span = (prefix, prefix_end(prefix)) if prefix else ALL_KEYS
                     before, _ = await reader.count(span, compacted)
                     after, _ = await reader.count(span, kept.head)

@@ -4,8 +4,8 @@ The runs are those of Argo or Tekton, and can be owned by further runs. So `cont
 `file_examination.py` (for a file) repeat three steps: `unread_runs`, read those, and `with_runs`. An *outline*
 is the few fields of an object that a diagnosis needs.
 
-A group's `runs.unread_runs` are the owners that still have to be read. A resource with a "/" has the prefix of
-another cluster in this etcd. `facts.largest`, `growing` and `rewritten` are the groups with the most live data,
+A group's `workflow_runs.unread_runs` are the owners that still have to be read. A resource with a "/" has the prefix of
+another cluster in this etcd. `facts.largest_groups`, `most_written_groups` and `most_history_groups` are the groups with the most live data,
 present writes and old revisions.
 """
 
@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from etcdmaint.compression.resources import Location
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.purge.outline import DeletionMetadata, deletion_metadata_of
 from etcdmaint.purge.safety.helm_releases import HelmReleases
 from etcdmaint.storage.object_reader import ObjectReader
@@ -30,29 +30,31 @@ Outlines = Mapping[Location, DeletionMetadata | None]
 """The objects that exist. One that cannot be read has None."""
 
 
-def unread_runs(facts: Facts) -> set[Location]:
+def unread_runs(facts: DiagnosisFacts) -> set[Location]:
     """Return the runs whose submitter a plan may name. Those of another cluster in this etcd are left out."""
-    groups = (*facts.largest, *facts.growing[:1], *facts.rewritten[:1])
-    ours = (each.runs for each in groups if each.runs and "/" not in each.resource)
+    groups = (*facts.largest_groups, *facts.most_written_groups[:1], *facts.most_history_groups[:1])
+    ours = (
+        each.workflow_runs for each in groups if each.workflow_runs and "/" not in each.resource
+    )
     return {location for runs in ours for location in runs.unread_runs}
 
 
-def with_runs(facts: Facts, owners: Outlines) -> Facts:
+def with_runs(facts: DiagnosisFacts, owners: Outlines) -> DiagnosisFacts:
     """Add what was read of the `unread_runs`."""
 
-    def completed(groups: tuple[Evidence, ...]) -> tuple[Evidence, ...]:
+    def completed(groups: tuple[ObjectGroup, ...]) -> tuple[ObjectGroup, ...]:
         return tuple(
-            replace(each, runs=each.runs.with_owners(owners))
-            if each.runs and "/" not in each.resource
+            replace(each, workflow_runs=each.workflow_runs.with_owners(owners))
+            if each.workflow_runs and "/" not in each.resource
             else each
             for each in groups
         )
 
     return replace(
         facts,
-        largest=completed(facts.largest),
-        growing=completed(facts.growing),
-        rewritten=completed(facts.rewritten),
+        largest_groups=completed(facts.largest_groups),
+        most_written_groups=completed(facts.most_written_groups),
+        most_history_groups=completed(facts.most_history_groups),
     )
 
 

@@ -13,7 +13,7 @@ from datetime import datetime
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
 from etcdmaint.api.protection import BrakeState, FloodSource, Incident, IncidentType
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.model.pace import HOUR
 from etcdmaint.health.compacted import with_compaction_stalled
 from etcdmaint.quantities import rough_duration
@@ -30,7 +30,9 @@ _SOURCE = re.compile(
 _BRAKE = re.compile(r", or run `etcdmaint brake [^`]*`[^.]*")
 
 
-def with_reported(facts: Facts, status: EtcdConnectionStatus, now: datetime) -> Facts:
+def with_reported(
+    facts: DiagnosisFacts, status: EtcdConnectionStatus, now: datetime
+) -> DiagnosisFacts:
     """Return the facts with the operator's flood, brakes, stalled compaction and latest incident.
 
     What the diagnosis has measured itself is newer, and stays.
@@ -40,17 +42,17 @@ def with_reported(facts: Facts, status: EtcdConnectionStatus, now: datetime) -> 
     message = str(protected.get("message"))
     sentences = []
     # A few seconds can miss a writer that the operator has followed for minutes.
-    # `full_in` is None if the diagnosis itself has found no time at which etcd is full.
-    is_missed = reason == GROWS and facts.full_in is None and not facts.alarms
-    if is_missed or (facts.live is None and reason in (GROWS, TOO_LARGE)):
+    # `seconds_until_full` is None if the diagnosis itself has found no time at which etcd is full.
+    is_missed = reason == GROWS and facts.seconds_until_full is None and not facts.alarms
+    if is_missed or (facts.live_bytes is None and reason in (GROWS, TOO_LARGE)):
         sentences.append(f"The operator reports: {_BRAKE.sub('', message)}")
-    if facts.live is None:
+    if facts.live_bytes is None:
         braked = (each.scope for each in status.brakes if each.state == BrakeState.IN_FORCE)
         sentences += (f"The operator has braked new {each}." for each in braked)
-    facts = replace(facts, reported=tuple(sentences), flood_reported=is_missed)
+    facts = replace(facts, reported=tuple(sentences), only_operator_sees_flood=is_missed)
     compacting = find_condition(status.conditions, ConnectionCondition.COMPACTING) or {}
     # One reading cannot show for how long compact_rev_key has announced a compaction. The operator knows.
-    if facts.only_announced and compacting.get("reason") == "CompactionStalled":
+    if facts.compaction_only_announced and compacting.get("reason") == "CompactionStalled":
         facts = replace(facts, checks=with_compaction_stalled(facts.checks))
     if reason == GROWS:
         source_match = _SOURCE.match(message)
@@ -64,25 +66,29 @@ def with_reported(facts: Facts, status: EtcdConnectionStatus, now: datetime) -> 
     return facts
 
 
-def _with_flood(facts: Facts, source: FloodSource) -> Facts:
+def _with_flood(facts: DiagnosisFacts, source: FloodSource) -> DiagnosisFacts:
     if not (name := source.resource or source.prefix):
         return facts
-    flood = Evidence(name, source.namespace or "", writer=source.writer or "", percent=100)
-    subtrees = facts.subtrees | {name} if source.prefix else facts.subtrees
-    return replace(facts, flood=flood, subtrees=subtrees)
+    flood = ObjectGroup(name, source.namespace or "", writer=source.writer or "", percent=100)
+    subtrees = (
+        facts.non_kubernetes_prefixes | {name} if source.prefix else facts.non_kubernetes_prefixes
+    )
+    return replace(facts, flood=flood, non_kubernetes_prefixes=subtrees)
 
 
-def _with_incident(facts: Facts, incident: Incident, ago: float) -> Facts:
+def _with_incident(facts: DiagnosisFacts, incident: Incident, ago: float) -> DiagnosisFacts:
     """Add an incident of `ago` seconds ago. Its writer is used if none was found, for up to an hour."""
     if incident.type == IncidentType.EARLY_COMPACTION:
-        facts = replace(facts, compacted_early_ago=ago)
+        facts = replace(facts, seconds_since_early_compaction=ago)
     # A rescue drops the history that names its writer.
-    # `rewritten` has the writers that the diagnosis has found, and `old` is None if it could not count.
-    is_missing = not facts.rewritten and (facts.old is None or facts.rescuing)
+    # `most_history_groups` has the writers that the diagnosis has found, and `history_bytes` is None if it could not count.
+    is_missing = not facts.most_history_groups and (
+        facts.history_bytes is None or facts.sign_of_running_rescue
+    )
     if not ((cause := incident.cause) and is_missing and ago < HOUR):
         return facts
     writer, *tied = (cause.writer or "").split(" or ")
-    cause_row = Evidence(
+    cause_row = ObjectGroup(
         cause.resource,
         cause.namespace or "",
         writer=writer,
@@ -91,9 +97,9 @@ def _with_incident(facts: Facts, incident: Incident, ago: float) -> Facts:
         percent=cause.percent,
         sampled=True,
     )
-    by = f", written by {cause_row.who}" if cause_row.writer else ""
+    by = f", written by {cause_row.writer_names}" if cause_row.writer else ""
     sentence = (
         f"The operator found {rough_duration(max(round(ago), 1))} ago that {cause_row.percent}% of the latest "
-        f"revisions were of {cause_row.place}{by}."
+        f"revisions were of {cause_row.location}{by}."
     )
-    return replace(facts, rewritten=(cause_row,), reported=(*facts.reported, sentence))
+    return replace(facts, most_history_groups=(cause_row,), reported=(*facts.reported, sentence))

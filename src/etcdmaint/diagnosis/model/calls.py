@@ -12,7 +12,7 @@ from fractions import Fraction
 
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.defrag.rule import DefragRule
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 
 ADVISED_DEFRAG_RULE = DefragRule(
@@ -21,7 +21,7 @@ ADVISED_DEFRAG_RULE = DefragRule(
 """The members whose defragmentation is advised."""
 
 
-class Verb(StrEnum):
+class AdvisedCommand(StrEnum):
     """The advised commands that change something, and so have checks."""
 
     DEFRAG = "defrag"
@@ -33,10 +33,10 @@ class Verb(StrEnum):
 
 
 _EFFECTS = {
-    Verb.DEFRAG: Effect.DEFRAGMENTS,
-    Verb.RESCUE: Effect.RESCUES,
-    Verb.COMPACT: Effect.COMPACTS,
-    Verb.PURGE: Effect.DELETES,
+    AdvisedCommand.DEFRAG: StepEffect.DEFRAGMENTS,
+    AdvisedCommand.RESCUE: StepEffect.RESCUES,
+    AdvisedCommand.COMPACT: StepEffect.COMPACTS,
+    AdvisedCommand.PURGE: StepEffect.DELETES,
 }
 
 
@@ -52,7 +52,7 @@ class AdvisedCall:
     - `resource` and `in_etcd`: what a purge deletes, and whether it goes past the API server.
     """
 
-    verb: Verb
+    verb: AdvisedCommand
     rule: DefragRule | None = None
     accept_down: tuple[str, ...] = ()
     unsafe_versions: str = ""
@@ -66,10 +66,10 @@ class AdvisedCall:
     """Whether a rescue begins although NOSPACE is not armed."""
 
     @property
-    def effect(self) -> Effect:
+    def effect(self) -> StepEffect:
         """What the command does."""
-        braking = Effect.STOPS_WRITER if self.brake else Effect.NONE
-        return _EFFECTS.get(self.verb, Effect.NONE) | braking
+        braking = StepEffect.STOPS_WRITER if self.brake else StepEffect.NONE
+        return _EFFECTS.get(self.verb, StepEffect.NONE) | braking
 
     @property
     def run_flags(self) -> list[str]:

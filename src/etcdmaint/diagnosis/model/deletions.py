@@ -1,7 +1,7 @@
 """Distinguishes the old revisions that a deletion has left from those that a writer has left. Pure.
 
 After a clean-up, the history is full of objects that their writer stored long ago. A diagnosis must not advise
-stopping that writer. `measuring/inventory.py` feeds a `DeletionHistory` while it samples, and `have_left` then
+stopping that writer. `measuring/inventory.py` feeds a `DeletionHistory` while it samples, and `is_left_by_deletion` then
 judges each sampled revision.
 """
 
@@ -84,7 +84,7 @@ class DeletionHistory:
         if 2 * lost < self._deleted_keys[prefix]:
             self._refilled.add(prefix)
 
-    def have_left(self, old: KeyValue) -> bool:
+    def is_left_by_deletion(self, old: KeyValue) -> bool:
         """Return whether a deletion has left this revision, in a folder that was not refilled."""
         prefix = self._prefix_of(old.key)
         # Either the exact counts show it, or the sample has over half as many new keys as deleted ones.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Flag, auto
 
 
-class Effect(Flag):
+class StepEffect(Flag):
     """What is different once a person has carried out a step."""
 
     NONE = 0

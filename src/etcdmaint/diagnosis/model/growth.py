@@ -20,15 +20,15 @@ NOISE_BYTES = 64 << 10
 class MemberGrowth:
     """The bytes that the `file` and its pages `in_use` have gained in so many `seconds`.
 
-    `full_in`: the seconds until either reaches the quota, at that rate. `snapshot`: whether one is being
+    `seconds_until_full`: the seconds until either reaches the quota, at that rate. `is_sending_snapshot`: whether one is being
     read from the member; None if its /metrics does not tell.
     """
 
     seconds: float = 0.0
     file: int = 0
     in_use: int = 0
-    full_in: float = math.inf
-    snapshot: bool | None = False
+    seconds_until_full: float = math.inf
+    is_sending_snapshot: bool | None = False
 
     def __str__(self) -> str:
         what = "file has" if self.file >= self.in_use else "pages in use have"

@@ -1,7 +1,7 @@
 """Estimates how fast live data and history grow, and how much history etcd's compactor keeps. Pure.
 
 *Live data* are the current values, and *history* is the old revisions, which a compaction drops. From a few
-seconds of watched writes, `pace_of` builds a `Pace`, which predicts when etcd is full.
+seconds of watched writes, `estimate_growth_rates` builds a `GrowthRates`, which predicts when etcd is full.
 `measuring/examination.py` and `analysis/time_left.py` call it.
 
 etcd does not report its *retention*, the seconds of history that are kept. Its /metrics show how often it was
@@ -10,9 +10,9 @@ both ends of that range gets a deadline.
 
 A *round* is one scheduled compaction. kube-apiservers *elect* who makes it by writing the revision into the key
 compact_rev_key. So `report.history.key_version` counts their rounds, and `key_revision` is the latest one's
-revision. An `WriteActivity` (`now`) is the watched writes, and its `count_to_rate_factor` turns a count into a rate a second.
+revision. An `WriteActivity` (`activity`) is the watched writes, and its `count_to_rate_factor` turns a count into a rate a second.
 
-`report.history.kept` is a number of revisions, while `Pace.kept` is the retention.
+`report.history.kept` is a number of revisions, while `GrowthRates.kept` is the retention.
 """
 
 from __future__ import annotations
@@ -36,10 +36,10 @@ if TYPE_CHECKING:
     from etcdmaint.diagnosis.summary import ClusterSummary
     from etcdmaint.etcd.types import KeyValue
 
-USUAL_INTERVAL = 300.0
+USUAL_COMPACTION_SECONDS = 300.0
 """kube-apiserver's default. It keeps one to two intervals, as etcd's periodic compactor does."""
-_USUAL_HISTORY = 2 * USUAL_INTERVAL
-FAR_SECONDS = 6 * 3600.0
+_USUAL_HISTORY = 2 * USUAL_COMPACTION_SECONDS
+FORECAST_HORIZON_SECONDS = 6 * 3600.0
 """A few seconds of writes prove no risk that is further away."""
 # Fewer writes and bytes may be a coincidence. They give a rate only if they would fill etcd within an hour.
 _ENOUGH_WRITES = 50
@@ -113,66 +113,68 @@ class GrowthSigns:
 class RetentionEstimate:
     """The seconds of history that etcd holds just before a compaction, at `least` and at `most`.
 
-    `seen` is the end of a sentence on the observed compactions. `regular` says whether they show an interval.
+    `description` is the end of a sentence on the observed compactions. `is_regular` says whether they show an interval.
     """
 
     least: float
     most: float
-    seen: str
-    regular: bool = False
+    description: str
+    is_regular: bool = False
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
+class GrowthRates:
     """The growth rates of an etcd, as the arguments of `seconds_until_full`.
 
-    - `room`: the bytes until the quota or the volume is full.
-    - `live_rate` and `history_rate`: the bytes a second of lasting new keys, and of old revisions.
-    - `history`: the bytes of old revisions that are in the file already.
-    - `kept`: the retention.
-    - `usual_rate`: the mean bytes a second since etcd started.
-    - `burst`: whether the present writes are over three times that mean, and have not lasted long yet.
+    - `bytes_until_full`: the bytes until the quota or the volume is full.
+    - `live_bytes_per_second` and `history_bytes_per_second`: the bytes a second of lasting new keys, and of old revisions.
+    - `history_bytes`: the bytes of old revisions that are in the file already.
+    - `retention`: the retention.
+    - `mean_bytes_per_second`: the mean bytes a second since etcd started.
+    - `is_burst`: whether the present writes are over three times that mean, and have not lasted long yet.
     """
 
-    room: float
-    live_rate: float
-    history_rate: float
-    history: float
-    kept: RetentionEstimate
-    usual_rate: float = 0.0
-    burst: bool = False
+    bytes_until_full: float
+    live_bytes_per_second: float
+    history_bytes_per_second: float
+    history_bytes: float
+    retention: RetentionEstimate
+    mean_bytes_per_second: float = 0.0
+    is_burst: bool = False
     is_unexplained: bool = False
     """Whether the watch missed most of the growth. It counts as history then, but may be new keys."""
 
-    def full_in(self, kept: float) -> float:
+    def seconds_until_full(self, retention_seconds: float) -> float:
         """Return the seconds until etcd is full, if so many seconds of history are kept."""
         return seconds_until_full(
-            self.room,
-            live_rate=self.live_rate,
-            history_rate=self.history_rate,
-            history=self.history,
-            kept=kept,
+            self.bytes_until_full,
+            live_rate=self.live_bytes_per_second,
+            history_rate=self.history_bytes_per_second,
+            history=self.history_bytes,
+            kept=retention_seconds,
         )
 
     @property
-    def seen(self) -> str:
+    def description(self) -> str:
         """Describe the growth of history and the observed compactions, for a person."""
-        rate = f"{format_size(round(self.history_rate))} a second"
+        rate = f"{format_size(round(self.history_bytes_per_second))} a second"
         subject = "The size in use" if self.is_unexplained else "History"
-        return f"{subject} grows by {rate}{', far more than usual' * self.burst}, and {self.kept.seen}."
+        return f"{subject} grows by {rate}{', far more than usual' * self.is_burst}, and {self.retention.description}."
 
 
-def pace_of(report: ClusterSummary, now: WriteActivity, signs: GrowthSigns) -> Pace | None:
+def estimate_growth_rates(
+    report: ClusterSummary, activity: WriteActivity, signs: GrowthSigns
+) -> GrowthRates | None:
     """Return how the member with the least room grows; None without a quota or a volume that limits it."""
     sizes = [
         (limit - each.db_size_in_use, each.db_size_in_use, each.reclaimable or 0)
         for each in report.members
-        if (limit := each.limit) and each.db_size_in_use is not None
+        if (limit := each.size_limit_bytes) and each.db_size_in_use is not None
     ]
     if not sizes:
         return None
     room, in_use, free_bytes = min(sizes)
-    watched_bytes, write_rate, live_rate, history_rate = _rates(now, signs, room)
+    watched_bytes, write_rate, live_rate, history_rate = _rates(activity, signs, room)
     if (
         2 * signs.file_growth > write_rate > 0
         and signs.before.compactions == signs.after.compactions
@@ -184,7 +186,9 @@ def pace_of(report: ClusterSummary, now: WriteActivity, signs: GrowthSigns) -> P
     revisions = report.history.uncompacted_revisions if report.history else 0
     # So also estimate history as the kept revisions, times the history that each watched write has left.
     by_revisions = (
-        revisions * history_rate / max(now.count_to_rate_factor * now.seen_revisions, 0.001)
+        revisions
+        * history_rate
+        / max(activity.count_to_rate_factor * activity.seen_revisions, 0.001)
     )
     history_bytes = max(signs.old, min(by_revisions, in_use - signs.live))
     # The history and the free pages, in seconds of the present writes.
@@ -196,28 +200,28 @@ def pace_of(report: ClusterSummary, now: WriteActivity, signs: GrowthSigns) -> P
     uptime = max(signs.at - start, 1) if start else math.inf
     # The present write rate, as a multiple of the mean since the member's start.
     surge = (
-        now.count_to_rate_factor * watched_bytes * uptime / put_bytes
+        activity.count_to_rate_factor * watched_bytes * uptime / put_bytes
         if put_bytes and start
         else 1.0
     )
     retention = _regular_retention(
-        report, signs, history_seconds, free_seconds, surge=surge, watched=now.seconds
+        report, signs, history_seconds, free_seconds, surge=surge, watched=activity.seconds
     )
     retention = retention or _irregular_retention(report, signs, history_seconds, free_seconds)
     # Quota protection may compact at any time.
     retention = replace(retention, least=0.0) if signs.may_be_protected else retention
-    if not retention.regular and uptime <= _USUAL_HISTORY:
+    if not retention.is_regular and uptime <= _USUAL_HISTORY:
         surge = 1.0  # The mean of a member that has just started is not its usual load.
     # The history equals over ten minutes of the present writes, so they are no short burst.
     has_lasted = history_seconds > _USUAL_HISTORY
     is_at_most_hourly = uptime > 0.9 * HOUR * (signs.before.compactions or 0)
-    if retention.regular and has_lasted and is_at_most_hourly:
+    if retention.is_regular and has_lasted and is_at_most_hourly:
         # What is kept for hours was written at the usual rate.
         retention = replace(retention, most=max(retention.most, history_seconds * surge))
     # Nothing was ever dropped, so the writes cannot have left more history than there is.
     if not (report.history and report.history.compacted_revision):
         put_bytes = min(put_bytes, signs.old)
-    return Pace(
+    return GrowthRates(
         room,
         live_rate,
         history_rate,
@@ -228,36 +232,40 @@ def pace_of(report: ClusterSummary, now: WriteActivity, signs: GrowthSigns) -> P
     )
 
 
-def file_bytes_of(now: WriteActivity) -> float:
+def file_bytes_of(activity: WriteActivity) -> float:
     """Return the bytes that the watched writes take in etcd's file."""
-    groups = now.groups.values()
+    groups = activity.groups.values()
     return sum(each.writes * file_bytes(round(each.bytes / each.writes)) for each in groups)
 
 
-def _rates(now: WriteActivity, signs: GrowthSigns, room: int) -> tuple[float, float, float, float]:
+def _rates(
+    activity: WriteActivity, signs: GrowthSigns, room: int
+) -> tuple[float, float, float, float]:
     """Return the watched bytes, and three rates in bytes a second: all writes, new keys and history.
 
     The rates are in bytes of etcd's file, which are more than those of the keys and values.
     """
-    watched_bytes = sum(each.bytes for each in now.groups.values())
-    bytes_in_file = file_bytes_of(now)
-    write_rate = now.count_to_rate_factor * bytes_in_file
+    watched_bytes = sum(each.bytes for each in activity.groups.values())
+    bytes_in_file = file_bytes_of(activity)
+    write_rate = activity.count_to_rate_factor * bytes_in_file
     # The size in use includes what no watch shows, but also the copies that a commit has not released yet.
     if signs.in_use_growth > 2 * write_rate:
         write_rate = signs.in_use_growth
     # Without writes of keys, no compaction gives the growth back.
     live_rate = write_rate
     if watched_bytes:
-        grown = float(now.net_new_bytes)
-        to_file_rate = now.count_to_rate_factor * bytes_in_file / watched_bytes
-        if isinstance(now, TurnoverActivity):
+        grown = float(activity.net_new_bytes)
+        to_file_rate = activity.count_to_rate_factor * bytes_in_file / watched_bytes
+        if isinstance(activity, TurnoverActivity):
             # Keys with a lease count only if they would fill etcd within an hour, before Events expire.
-            grown = now.lasting(leased=to_file_rate * now.lasting(leased=True) * HOUR > room)
+            grown = activity.lasting(
+                leased=to_file_rate * activity.lasting(leased=True) * HOUR > room
+            )
         live_rate = to_file_rate * max(grown, 0)
     history_rate = max(round(write_rate - live_rate, 3), 0)
     is_enough_for_a_rate = (
-        now.seen_revisions >= _ENOUGH_WRITES
-        or max(watched_bytes, write_rate * now.seconds) >= _ENOUGH_BYTES
+        activity.seen_revisions >= _ENOUGH_WRITES
+        or max(watched_bytes, write_rate * activity.seconds) >= _ENOUGH_BYTES
     )
     if not is_enough_for_a_rate and write_rate * HOUR < room:
         live_rate = history_rate = 0
@@ -295,7 +303,9 @@ def _irregular_retention(
     # A compactor's interval is longer than writes have waited for it. etcd's own skips rounds without writes.
     waited = since_compaction if signs.kubernetes else min(since_compaction, history_seconds)
     # History at most doubles until the next compaction, unless the writes have just begun.
-    most = 2 * max(since_compaction, history_seconds, 0 if free_seconds else USUAL_INTERVAL)
+    most = 2 * max(
+        since_compaction, history_seconds, 0 if free_seconds else USUAL_COMPACTION_SECONDS
+    )
     least = waited + min(waited, HOUR)
     has_election = history and history.key_version
     if never_compacted := not last_compaction and history and not history.compacted_revision:
@@ -315,7 +325,7 @@ def _irregular_retention(
         may_still_compact = (
             signs.kubernetes
             and counted_from
-            and since_compaction < (3 if has_election else 1.5) * USUAL_INTERVAL
+            and since_compaction < (3 if has_election else 1.5) * USUAL_COMPACTION_SECONDS
         )
         # An API server is taken to have its default, unless there were too few compactions for that.
         mean_interval = _seconds_to_last_compaction(signs.before) / (
@@ -341,7 +351,7 @@ def _judge_compactions(
 
     `is_revision_mode`: whether they look like those of etcd's --auto-compaction-mode=revision.
     """
-    if _seconds_to_last_compaction(metrics) > FAR_SECONDS:
+    if _seconds_to_last_compaction(metrics) > FORECAST_HORIZON_SECONDS:
         return True, is_revision_mode or interval <= _USUAL_HISTORY
     return False, is_revision_mode and not metrics.defrag_count
 

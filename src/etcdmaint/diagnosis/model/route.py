@@ -1,7 +1,7 @@
 """Adds to each advised command the flags that lead it to the right cluster. Pure.
 
 A pasted command could otherwise reach whatever cluster is the terminal's default. `Facts.route` builds the
-`Route`. There can be two Kubernetes clusters: the *guest* stores its objects in this etcd, and the *host* has
+`CommandBuilder`. There can be two Kubernetes clusters: the *guest* stores its objects in this etcd, and the *host* has
 the EtcdConnection or etcd's Pods.
 
 Each method takes a command's words, and quotes them, because they can come from stored objects.
@@ -31,7 +31,7 @@ _OF_PODS = "Do not use the kubeconfig of the cluster that runs etcd's Pods."
 _CERTIFICATES = ("--cacert=CA", "--cert=CERT", "--key=KEY")
 
 
-def with_api(flags: Iterable[str], *words: str) -> str:
+def command_with_kube_flags(flags: Iterable[str], *words: str) -> str:
     """Return a command with these flags, --kubeconfig and --context. The first word is the program."""
     if words[0] == "helm":
         flags = (re.sub("^--context", "--kube-context", each) for each in flags)
@@ -39,7 +39,7 @@ def with_api(flags: Iterable[str], *words: str) -> str:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Route:
+class CommandBuilder:
     """The only place that puts a cluster's flags on a command. `Facts` explains the fields that it shares."""
 
     flags: str
@@ -61,11 +61,11 @@ class Route:
         return self.identity is ClusterIdentity.ANOTHER
 
     @property
-    def reaches_both(self) -> bool:
+    def reaches_etcd_and_api_server(self) -> bool:
         """Whether one command can reach etcd by the user's flags, and also ask the objects' API server."""
         return not (self.statefulset or (self.connection and self.is_guest))
 
-    def of(self, resource: str) -> Route:
+    def for_resource(self, resource: str) -> CommandBuilder:
         """Return the route for a resource. One with a prefix belongs to another cluster in this etcd."""
         if "/" in resource and self.identity is ClusterIdentity.OWN:
             return replace(self, identity=ClusterIdentity.ANOTHER, key_flags=())
@@ -83,22 +83,28 @@ class Route:
             words += self.run_flags
         if words[:2] == ("storage", "purge"):
             words += self.key_flags + (self.pinning_flags if "--in-etcd" in words else ())
-        if _asks_api_server(words) and not (self.connection and self.reaches_both):
+        if _asks_api_server(words) and not (self.connection and self.reaches_etcd_and_api_server):
             # With a profile, it finds the installer's kubeconfig by itself.
             words += (GUEST_KUBECONFIG,) if self.is_guest else self.api_flags
             etcd_flags = (
-                etcd_flags if self.reaches_both else shlex.join(self._endpoint_flags(self.member))
+                etcd_flags
+                if self.reaches_etcd_and_api_server
+                else shlex.join(self._endpoint_flags(self.member))
             )
         return f"etcdmaint {shlex.join(words)} {etcd_flags}".rstrip()
 
-    def for_objects(self, *words: str) -> str:
+    def command_for_stored_cluster(self, *words: str) -> str:
         """Return a command for the cluster that stores its objects here. The first word is the program."""
-        return with_api([GUEST_KUBECONFIG], *words) if self.is_guest else self.for_host(*words)
+        return (
+            command_with_kube_flags([GUEST_KUBECONFIG], *words)
+            if self.is_guest
+            else self.command_for_host_cluster(*words)
+        )
 
-    def for_host(self, *words: str) -> str:
+    def command_for_host_cluster(self, *words: str) -> str:
         """Return a command for the cluster with the EtcdConnection or Pods. The first word is the program."""
         kubeconfig = [f"--kubeconfig={self.host_kubeconfig}"] if self.host_kubeconfig else []
-        return with_api([*kubeconfig, *self.api_flags], *words)
+        return command_with_kube_flags([*kubeconfig, *self.api_flags], *words)
 
     def etcdctl(self, *words: str, at: MemberReport | None = None) -> str:
         """Return an etcdctl command for the member `at`, or else for a voter that answers."""

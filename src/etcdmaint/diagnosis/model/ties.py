@@ -66,12 +66,12 @@ class ActivityWithTies(WriteActivity):
                 self._sampled_objects.setdefault(group.resource, []).append(sampled)
         return group
 
-    def kin_in(self, group: Group) -> Subgroup | None:
+    def subgroup_in(self, group: Group) -> Subgroup | None:
         """Return the subgroup of one owner's objects, if most of the group's bytes were written to those."""
         kin = largest_subgroup(self._sampled(group), min_objects=2)
         return kin if kin and kin.owner else None
 
-    def runs_in(self, group: Group) -> WorkflowRuns | None:
+    def workflow_runs_in(self, group: Group) -> WorkflowRuns | None:
         """Return the runs of Argo or Tekton, if the group's writes are their ordinary work."""
         written = [
             each

@@ -25,9 +25,9 @@ from statistics import fmean, median_low
 from typing import NamedTuple
 
 from etcdmaint.diagnosis.old_revisions.draws import WeightedRows
-from etcdmaint.diagnosis.old_revisions.key_history import KeyHistory, Sample, scaled
+from etcdmaint.diagnosis.old_revisions.key_history import KeyHistory, RevisionSample, scaled
 from etcdmaint.diagnosis.old_revisions.key_range import KeyRange
-from etcdmaint.diagnosis.old_revisions.key_search import Found, KeyIndex, KeySearch
+from etcdmaint.diagnosis.old_revisions.key_search import FoundKeys, KeyIndex, KeySearch
 from etcdmaint.diagnosis.old_revisions.live_keys import LiveKeys
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.storage.sampling.estimate import CROWDED_KEYS, ResourceSample
@@ -130,7 +130,10 @@ class DeletionSampler:
         # The part of the resource in which the latest revisions have deleted keys, or None.
         turnover = self._index.live.turnover_in(resource.span)
         spans = [turnover] if turnover else []
-        if resource.has_too_many_keys_to_count and not self._history.reader.may_pass_crowds:
+        if (
+            resource.has_too_many_keys_to_count
+            and not self._history.reader.may_search_crowded_resources
+        ):
             self.has_skipped_keys = True
             small = (span for span in spans if self._live_keys_in(span) <= CROWDED_KEYS // 2)
             self._ranges += map(self._new_folder, small)
@@ -183,7 +186,7 @@ class DeletionSampler:
         whole = KeyRange(span)
         surpluses = await self._link.map_concurrently(partial(self._visit, whole, span), revisions)
         hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
-        found: Found = []
+        found: FoundKeys = []
         if hits and self._folders < _MAX_FOLDERS:
             self._folders += 1
             # One unknown key is enough to name a folder, and the smallest surplus has the fewest to search.
@@ -210,12 +213,12 @@ class DeletionSampler:
         sizes = (known[self._index.keys[at]].size for at in self._index.places(span))
         return KeyRange(span, is_folder=True, largest_value=max(sizes, default=0))
 
-    async def sample(self, requests: int, draws: int) -> Sample:
+    async def sample(self, requests: int, draws: int) -> RevisionSample:
         """Return one round's estimate, from visits of about so many `requests`, and `draws` followed keys."""
         all_bytes = sum(each.old_bytes for each in self._ranges)
         all_weights = sum(each.weight for each in self._ranges)
 
-        async def sample_range(key_range: KeyRange) -> Sample:
+        async def sample_range(key_range: KeyRange) -> RevisionSample:
             share = key_range.weight / all_weights
             if all_bytes:
                 # Ranges in which little was found yet keep a part of the effort: they may hide a burst.
@@ -269,7 +272,7 @@ class DeletionSampler:
 
     async def _follow_some(
         self, key_range: KeyRange, candidates: list[_Candidate], draws: int
-    ) -> Sample:
+    ) -> RevisionSample:
         """Follow up to `draws` candidates, and return their old revisions, scaled to stand for all of them.
 
         The range records the bytes that were found, and the largest value.
@@ -283,7 +286,7 @@ class DeletionSampler:
             key_range.largest_value = max(key_range.largest_value, largest)
         return sample
 
-    async def _first_keys(self, key_range: KeyRange, span: Span) -> Found:
+    async def _first_keys(self, key_range: KeyRange, span: Span) -> FoundKeys:
         """Sample the unknown keys that a span of the range had at the oldest kept revision."""
         oldest = self._kept.oldest
         surplus = await self._visit(key_range, span, oldest)
@@ -299,7 +302,9 @@ class DeletionSampler:
         key_range.hits += surplus > 0
         return surplus
 
-    async def _search(self, key_range: KeyRange, span: Span, revision: int, surplus: int) -> Found:
+    async def _search(
+        self, key_range: KeyRange, span: Span, revision: int, surplus: int
+    ) -> FoundKeys:
         """Sample the `surplus` unknown keys that a span had at a revision, and record what that has cost."""
         if surplus <= 0:
             return []
@@ -309,7 +314,7 @@ class DeletionSampler:
         key_range.count_search(search.requests, search.listed_keys)
         return found
 
-    async def _without_live(self, found: Found, page_keys: int) -> Found:
+    async def _without_live(self, found: FoundKeys, page_keys: int) -> FoundKeys:
         """Drop keys that still exist, where only a sample of those is known. They would use up the draws."""
         maybe_live = sorted(
             entry.key for entry, _ in found if self._index.live.is_sampled(entry.key)
@@ -351,7 +356,7 @@ class DeletionSampler:
         weights = [each + factor * young for each, young in zip(usual, if_dying_now, strict=True)]
         return WeightedRows(candidates, weights)
 
-    async def _follow(self, key_range: KeyRange, drawn: tuple[_Candidate, float]) -> Sample:
+    async def _follow(self, key_range: KeyRange, drawn: tuple[_Candidate, float]) -> RevisionSample:
         """Return the old revisions of a drawn key, scaled by the inverse of its chance to be met."""
         (entry, revision, number), stands_for = drawn
         if self._index.live.is_sampled(entry.key):

@@ -74,9 +74,9 @@ class OldRevisionEstimate:
         self._effort = 1.0
 
     @property
-    def has_clear_leader(self) -> bool:
+    def has_clear_top_writer(self) -> bool:
         """Whether the first writer's lead is beyond the error of the sample."""
-        return self.rounds.has_clear_leader(_ERRORS_TO_NAME, self._expected_bytes)
+        return self.rounds.has_clear_top_writer(_ERRORS_TO_NAME, self._expected_bytes)
 
     async def run(self) -> None:
         """Sample until the answer is clear, or the time is over. Raises EtcdError and KmsUnavailable."""
@@ -121,7 +121,7 @@ class OldRevisionEstimate:
         await self._add_rounds(MIN_ROUNDS, updates, deletions)
         while not self._is_settled() and self._may_go_on(clock() - began):
             # Each revision has probably been visited, so more rounds would hardly find other keys.
-            if deletions.has_covered_history and self.has_clear_leader:
+            if deletions.has_covered_history and self.has_clear_top_writer:
                 break
             # Most old revisions are probably those of the skipped keys, which no further round finds.
             if self.has_skipped_keys and 2 * self.rounds.bytes < self._expected_bytes:
@@ -135,7 +135,9 @@ class OldRevisionEstimate:
         unseen = self._expected_bytes - self.rounds.bytes
         if abs(unseen) > _TOLERANCE * self._expected_bytes:
             return False
-        return self.rounds.has_clear_leader(_ERRORS_TO_END, self._expected_bytes, max(unseen, 0))
+        return self.rounds.has_clear_top_writer(
+            _ERRORS_TO_END, self._expected_bytes, max(unseen, 0)
+        )
 
     def _may_go_on(self, seconds: float) -> bool:
         """Whether more rounds may begin after so many `seconds`. Past the usual time, only for an answer."""
@@ -153,7 +155,7 @@ class OldRevisionEstimate:
 
     def _is_answered(self) -> bool:
         """Whether a writer can be named: one clearly leads, and the rounds explain over half of the bytes."""
-        return self.has_clear_leader and 2 * self.rounds.bytes > self._expected_bytes
+        return self.has_clear_top_writer and 2 * self.rounds.bytes > self._expected_bytes
 
     async def _add_rounds(
         self, count: int, updates: UpdateSampler, deletions: DeletionSampler | None

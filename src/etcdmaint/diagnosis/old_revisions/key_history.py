@@ -21,7 +21,7 @@ from etcdmaint.diagnosis.old_revisions.past_reader import PastReader
 from etcdmaint.diagnosis.old_revisions.timeline import Timeline
 from etcdmaint.etcd.types import KeyValue
 
-Sample = list[tuple[KeyValue, float]]
+RevisionSample = list[tuple[KeyValue, float]]
 """Old revisions, each with the number of revisions that it stands for."""
 
 # Of a key with larger values, one revision is read where otherwise two are.
@@ -35,7 +35,7 @@ _TRIAL_BYTES = 1 << 20
 _SLOW_SECONDS = 1.0
 
 
-class Life(NamedTuple):
+class KeyLife(NamedTuple):
     """The `last` revision of a key without its value, as it was at `alive_at`, and when it was deleted."""
 
     last: KeyValue
@@ -43,7 +43,7 @@ class Life(NamedTuple):
     deleted_at: int | None
 
 
-def scaled(sample: Sample, factor: float) -> Sample:
+def scaled(sample: RevisionSample, factor: float) -> RevisionSample:
     """Return the sample with each revision standing for `factor` times as many."""
     return [(entry, number * factor) for entry, number in sample]
 
@@ -63,7 +63,7 @@ class KeyHistory:
     _tried_points: dict[bytes, int] = field(default_factory=dict)
     """How many points of a key a round can afford."""
 
-    def stand_ins(self, sample: Sample) -> set[bytes]:
+    def stand_ins(self, sample: RevisionSample) -> set[bytes]:
         """Return the keys that only represent many others in a sample, and so must not be blamed by name.
 
         A key that was written 3 times, and whose sampled revisions count as 500, is such a *stand-in*. The
@@ -82,7 +82,7 @@ class KeyHistory:
 
     async def follow(
         self, entry: KeyValue, seen_at: int, usual_life: int, *, exactly: bool
-    ) -> Life:
+    ) -> KeyLife:
         """Find out how long a key has lived. One that was created again under the same name is another key.
 
         Unless it is followed `exactly`, the end of a key without updates is found to a fifth of its life.
@@ -97,7 +97,7 @@ class KeyHistory:
         while gone_at - alive_at > 1:
             is_close = 5 * (gone_at - alive_at) < alive_at - before_birth
             if is_close and not exactly and last.version == 1 and gone_at <= self.kept.head:
-                return Life(last, alive_at, (alive_at + gone_at + 1) // 2)
+                return KeyLife(last, alive_at, (alive_at + gone_at + 1) // 2)
             # The geometric mean finds a short life in a long history within a few steps.
             age = isqrt((alive_at - before_birth) * (gone_at - before_birth))
             middle = max(before_birth + age, alive_at + 1)
@@ -108,9 +108,9 @@ class KeyHistory:
                 alive_at = middle
             else:
                 gone_at = middle
-        return Life(last, alive_at, gone_at if gone_at <= self.kept.head else None)
+        return KeyLife(last, alive_at, gone_at if gone_at <= self.kept.head else None)
 
-    async def replaced_by_updates(self, last: KeyValue, reads: int = 1) -> Sample:
+    async def replaced_by_updates(self, last: KeyValue, reads: int = 1) -> RevisionSample:
         """Sample the kept revisions of a key before its `last` one, at up to `reads` points of its life.
 
         A key's version counts its writes, so their number is exact. Its values are read because they may have
@@ -177,7 +177,7 @@ class KeyHistory:
             timeline.add(revision, then.version)
         return then
 
-    async def replaced_by_deletion(self, life: Life) -> Sample:
+    async def replaced_by_deletion(self, life: KeyLife) -> RevisionSample:
         """Return the last revision of a deleted key with its value, and the record of its deletion."""
         if life.deleted_at is None:
             return []

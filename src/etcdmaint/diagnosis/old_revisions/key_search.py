@@ -20,7 +20,7 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.sampling.parts import SampledRange
 from etcdmaint.storage.scan import ALL_KEYS, Span
 
-Found = list[tuple[KeyValue, float]]
+FoundKeys = list[tuple[KeyValue, float]]
 """Keys without their values, each with the number of keys that it stands for."""
 
 # So many pages cost fewer requests than a guess that halves them.
@@ -67,7 +67,7 @@ class KeySearch:
     requests: int = 0
     listed_keys: int = 0
 
-    async def find(self, span: Span, surplus: int) -> Found:
+    async def find(self, span: Span, surplus: int) -> FoundKeys:
         """Sample the `surplus` keys of a span."""
         places = self.index.places(span)
         known = self.index.count_at(span, self.revision)
@@ -83,7 +83,7 @@ class KeySearch:
         found = await self.find(half, inside)
         return [(entry, number * surplus / inside) for entry, number in found]
 
-    async def _list(self, span: Span) -> Found:
+    async def _list(self, span: Span) -> FoundKeys:
         """List the first keys of a span. No known key divides the rest, so it is halved at guessed names."""
         self.requests += 1
         page = await self.reader.page(span, self.revision, self.page_keys)

@@ -15,7 +15,12 @@ from itertools import pairwise
 from typing import Final, NamedTuple
 
 from etcdmaint.diagnosis.old_revisions.draws import WeightedRows
-from etcdmaint.diagnosis.old_revisions.key_history import MIN_POINTS, KeyHistory, Sample, scaled
+from etcdmaint.diagnosis.old_revisions.key_history import (
+    MIN_POINTS,
+    KeyHistory,
+    RevisionSample,
+    scaled,
+)
 from etcdmaint.diagnosis.old_revisions.past_reader import PastReader
 from etcdmaint.etcd.types import KeyValue, common_prefix, prefix_end
 from etcdmaint.storage.sampling.estimate import ResourceSample
@@ -162,7 +167,7 @@ class UpdateSampler:
     def __init__(self, live: LiveKeys, history: KeyHistory, expected_bytes: int) -> None:
         self._history = history
         self._expected_bytes = expected_bytes
-        self._looked_up: dict[bytes, Sample] = {}
+        self._looked_up: dict[bytes, RevisionSample] = {}
         kept = history.kept
         rewritten = [
             each
@@ -185,7 +190,7 @@ class UpdateSampler:
         """Whether each round has every rewritten key."""
         self._folds = [self._fold(rewritten, fold) for fold in range(1 if is_whole else FOLDS)]
 
-    async def sample(self, round_number: int, draws: int) -> Sample:
+    async def sample(self, round_number: int, draws: int) -> RevisionSample:
         """Return one round's estimate, from about so many keys."""
         affordable = max(int(_ROUND_BYTES / max(self._typical_size, 1)), _MIN_DRAWS)
         rows = self._folds[round_number % len(self._folds)]
@@ -213,7 +218,7 @@ class UpdateSampler:
         updates = max((entry.version - 1) * kept_share**0.5, 1)
         return float(key.number * updates * file_bytes(key.size))
 
-    async def _look_up(self, drawn: tuple[LiveKey, float]) -> Sample:
+    async def _look_up(self, drawn: tuple[LiveKey, float]) -> RevisionSample:
         """Return a drawn key's old revisions, scaled to all keys that it stands for."""
         key, stands_for = drawn
         name = key.entry.key

@@ -87,7 +87,7 @@ class PastReader:
         return self.quickest_seconds < _QUICK_SECONDS
 
     @property
-    def may_pass_crowds(self) -> bool:
+    def may_search_crowded_resources(self) -> bool:
         """Whether `max_stall` is enough to search a crowded resource."""
         return self.max_stall > _CROWDED_STALL
 

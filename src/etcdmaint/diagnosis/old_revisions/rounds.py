@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from statistics import fmean, stdev
 from typing import Final
 
-from etcdmaint.diagnosis.old_revisions.key_history import Sample
+from etcdmaint.diagnosis.old_revisions.key_history import RevisionSample
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import Grouper
 from etcdmaint.storage.usage import entry_file_bytes
@@ -38,7 +38,7 @@ class Rounds:
     def __len__(self) -> int:
         return len(self._bytes_by_writer)
 
-    def add(self, sample: Sample) -> None:
+    def add(self, sample: RevisionSample) -> None:
         """Add one round's estimate. Raises KmsUnavailable."""
         sizes = Counter[str]()
         writers: dict[bytes, str] = {}
@@ -54,7 +54,7 @@ class Rounds:
         self._bytes_by_writer.append(sizes)
 
     @property
-    def sample(self) -> Sample:
+    def sample(self) -> RevisionSample:
         """The mean of the rounds."""
         return [(entry, number / len(self)) for entry, number in self._numbers.items()]
 
@@ -63,7 +63,9 @@ class Rounds:
         """The estimated size of all old revisions."""
         return sum(each.total() for each in self._bytes_by_writer) // max(len(self), 1)
 
-    def has_clear_leader(self, errors: float, expected_bytes: int, unseen_bytes: int = 0) -> bool:
+    def has_clear_top_writer(
+        self, errors: float, expected_bytes: int, unseen_bytes: int = 0
+    ) -> bool:
         """Whether no writer is much larger than the first, even if so many standard `errors` are allowed for.
 
         A sum above the `expected_bytes` shows that the first may have been lucky, and one below them that

@@ -1,7 +1,7 @@
 """Makes the steps of all findings fit together, as the last stage of `conclusions.findings_of`. Pure.
 
 Each finding has chosen its steps without knowing the others. The rules here remove duplicates, reorder, and add
-warnings. They go by a step's `Effect` and `Role`, never by its text. An `Advice` is a step together with its
+warnings. They go by a step's `StepEffect` and `StepPurpose`, never by its text. An `StepGroup` is a step together with its
 warnings, notes, sequels and alternatives.
 """
 
@@ -12,19 +12,19 @@ from dataclasses import replace
 from itertools import takewhile
 
 from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
-from etcdmaint.diagnosis.analysis.step_groups import Advice, group_steps
-from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.analysis.step_groups import StepGroup, group_steps
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
 from etcdmaint.diagnosis.findings import members
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.planning.lossless import defragmentation_suffices
 from etcdmaint.diagnosis.planning.plan import CALM_STATES
 from etcdmaint.diagnosis.remedies import cures
 
-_AdviceByFinding = list[list[Advice]]
+_AdviceByFinding = list[list[StepGroup]]
 _OLD_REVISIONS = "First check how long the application needs old revisions."
 
 
-def reconcile_findings(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
+def reconcile_findings(facts: DiagnosisFacts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
     """Make the findings' steps fit together, and put the worst finding first."""
     findings = sorted(findings, key=_urgency)
     advice_lists = [group_steps(each.steps) for each in findings]
@@ -33,7 +33,7 @@ def reconcile_findings(facts: Facts, findings: Sequence[Finding]) -> tuple[Findi
         advice_lists[n]
         for n in sorted(range(len(advice_lists)), key=lambda n: _precedence(findings[n]))
     ]
-    for effect in (Effect.DEFRAGMENTS, Effect.RAISES_QUOTA):
+    for effect in (StepEffect.DEFRAGMENTS, StepEffect.RAISES_QUOTA):
         _only_in_one(ranked, effect)
     # If a defragmentation alone makes room, it need not wait for a compaction, which loses history.
     if not (facts.fullest and defragmentation_suffices(SpaceAnalysis(facts, facts.fullest))):
@@ -50,22 +50,25 @@ def reconcile_findings(facts: Facts, findings: Sequence[Finding]) -> tuple[Findi
 def _urgency(finding: Finding) -> tuple[int, bool]:
     """Return the sort key of a finding: its state, and then whether it stops a writer, which cannot wait."""
     stops = any(
-        each.role is Role.CURE and Effect.STOPS_WRITER in each.effect for each in finding.steps
+        each.role is StepPurpose.CURE and StepEffect.STOPS_WRITER in each.effect
+        for each in finding.steps
     )
-    return list(State).index(finding.state), not stops
+    return list(FindingLevel).index(finding.state), not stops
 
 
 def _precedence(finding: Finding) -> tuple[bool, bool]:
     """Return the sort key for whose duplicate step stays: urgent findings first, and then that on space."""
-    return finding.state in CALM_STATES, not finding.of_space
+    return finding.state in CALM_STATES, not finding.is_about_space
 
 
-def _with_effect(advice: list[Advice], effect: Effect) -> list[Advice]:
+def _with_effect(advice: list[StepGroup], effect: StepEffect) -> list[StepGroup]:
     """Return the advice that has this effect, without the details."""
-    return [each for each in advice if each.role is not Role.DETAIL and each.does(effect)]
+    return [
+        each for each in advice if each.role is not StepPurpose.DETAIL and each.has_effect(effect)
+    ]
 
 
-def _only_in_one(ranked: _AdviceByFinding, effect: Effect) -> None:
+def _only_in_one(ranked: _AdviceByFinding, effect: StepEffect) -> None:
     """Remove the advice with this effect from all lists but the first that has it.
 
     Each defragmentation blocks the members, and each new quota restarts them.
@@ -80,56 +83,61 @@ def _compact_first(lists: _AdviceByFinding) -> None:
 
     What a compaction frees after the defragmentation would stay in the file.
     """
-    compacting = next((each for each in lists if _with_effect(each, Effect.COMPACTS)), None)
+    compacting = next((each for each in lists if _with_effect(each, StepEffect.COMPACTS)), None)
     if compacting is None:
         return
     for advice in takewhile(lambda each: each is not compacting, lists):
-        for shrink in _with_effect(advice, Effect.DEFRAGMENTS):
-            if _with_effect(advice, Effect.RESTORES_MEMBER):
+        for shrink in _with_effect(advice, StepEffect.DEFRAGMENTS):
+            if _with_effect(advice, StepEffect.RESTORES_MEMBER):
                 # It was only offered in case there is no other way to make room.
                 advice.remove(shrink)
             else:
-                first = _with_effect(compacting, Effect.COMPACTS)[0]
+                first = _with_effect(compacting, StepEffect.COMPACTS)[0]
                 advice.insert(advice.index(shrink), first.as_role(shrink.role))
 
 
-def _writer_first(advice: list[Advice]) -> list[Advice]:
+def _writer_first(advice: list[StepGroup]) -> list[StepGroup]:
     """Move the preparation that stops a writer to the front: that writer's raft log may overload a member."""
     first = [
-        each for each in advice if each.role is Role.PREPARATION and each.does(Effect.STOPS_WRITER)
+        each
+        for each in advice
+        if each.role is StepPurpose.PREPARATION and each.has_effect(StepEffect.STOPS_WRITER)
     ]
     return first + [each for each in advice if each not in first]
 
 
-def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
+def _majority_first(facts: DiagnosisFacts, advice: list[StepGroup]) -> Iterator[AdviceStep]:
     """Yield the steps, with missing members brought back before the others restart or are blocked.
 
     Only a rescue under NOSPACE does not wait for that.
     """
     is_back = is_warned = False
     for each in advice:
-        is_back |= each.does(Effect.RESTORES_MEMBER)
-        stalls = each.does(Effect.RESTARTS_MEMBERS) or each.lead.effect is Effect.DEFRAGMENTS
-        stalls |= bool(each.lead.call and each.lead.call.without_alarm)
+        is_back |= each.has_effect(StepEffect.RESTORES_MEMBER)
+        stalls = (
+            each.has_effect(StepEffect.RESTARTS_MEMBERS)
+            or each.main_step.effect is StepEffect.DEFRAGMENTS
+        )
+        stalls |= bool(each.main_step.call and each.main_step.call.without_alarm)
         # Empty unless the voters that answer are only just a majority, which one more absence would end.
-        before = list(members.before_restart(facts, each.role)) if stalls else []
+        before = list(members.steps_before_restart(facts, each.role)) if stalls else []
         if before and not is_back:
             is_back = True
-            yield from (step for step in before if step.role is not Role.WARNING)
+            yield from (step for step in before if step.role is not StepPurpose.WARNING)
         for step in each.steps:
-            if Effect.RESTARTS_MEMBERS in step.effect and not is_warned:
+            if StepEffect.RESTARTS_MEMBERS in step.effect and not is_warned:
                 is_warned = True
-                yield from (warning for warning in before if warning.role is Role.WARNING)
+                yield from (warning for warning in before if warning.role is StepPurpose.WARNING)
             yield step
 
 
-def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
+def _with_caveats(facts: DiagnosisFacts, steps: Iterator[AdviceStep]) -> Iterator[AdviceStep]:
     """Yield the steps with warnings and notes, each of them only once.
 
     They say what a command's checks have against it, which cluster it needs, and where etcd's flags are set.
     """
     said_before = {""}
-    route = facts.route
+    route = facts.command_builder
     where_flags_are = cures.where_flags_are(facts.installer)
     if facts.statefulset:
         where_flags_are = (
@@ -139,20 +147,24 @@ def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
         # `diagnose` has run the checks of the advised command in advance. This is their objection, if any.
         obstacle = facts.obstacles.get(step.call, "") if step.call else ""
         # An etcd in Pods without Kubernetes' keys belongs to an application, which may read old revisions.
-        may_need_history = facts.statefulset and not facts.kubernetes
+        may_need_history = facts.statefulset and not facts.is_kubernetes
         history_warning = (
-            _OLD_REVISIONS if may_need_history and Effect.LIMITS_HISTORY in step.effect else ""
+            _OLD_REVISIONS if may_need_history and StepEffect.LIMITS_HISTORY in step.effect else ""
         )
-        deletes = facts.kubernetes and Effect.DELETES in step.effect
-        route_warnings = route.warnings(step.command, step.through, deletes_objects=deletes)
+        deletes = facts.is_kubernetes and StepEffect.DELETES in step.effect
+        route_warnings = route.warnings(
+            step.command, step.kubeconfig_identity, deletes_objects=deletes
+        )
         for warning in (obstacle, history_warning, *route_warnings):
             if warning not in said_before:
                 said_before.add(warning)
-                yield Step(warning, role=Role.WARNING)
+                yield AdviceStep(warning, role=StepPurpose.WARNING)
         yield step
         note = (
-            cures.how_to_restart(facts) if Effect.RAISES_QUOTA in step.effect else where_flags_are
+            cures.how_to_restart(facts)
+            if StepEffect.RAISES_QUOTA in step.effect
+            else where_flags_are
         )
-        if Effect.SETS_FLAG in step.effect and note not in said_before:
+        if StepEffect.SETS_FLAG in step.effect and note not in said_before:
             said_before.add(note)
-            yield Step(note, role=Role.NOTE)
+            yield AdviceStep(note, role=StepPurpose.NOTE)

@@ -1,13 +1,13 @@
 """Builds the steps for a full member that does not answer, on a host whose installer is known. Pure.
 
-`space.py` calls `while_down`, with facts that were read from the member's file. The *installer* is what has set
+`space.py` calls `steps_for_stopped_member`, with facts that were read from the member's file. The *installer* is what has set
 etcd up, such as kubeadm or k3s. Its *server* is a service that starts etcd, as k3s and RKE2 have.
 
 etcd starts while it is full, so its plan is that of a running one. Such a server does not start. It gets a
 larger quota first, which needs no other program. The alternative is to run a plain etcd and to *rescue* that:
 to compact it, defragment it, and disarm NOSPACE.
 
-`space` is the analysis of that file. Its `excess` is the largest group of objects, if there is too much live
+`space` is the analysis of that file. Its `excess_live_group` is the largest group of objects, if there is too much live
 data. Its `rescue_suffices` if a compaction and a defragmentation certainly leave enough room to disarm NOSPACE.
 """
 
@@ -19,12 +19,12 @@ from dataclasses import replace
 
 from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
 from etcdmaint.diagnosis.analysis.step_groups import flatten_steps, group_steps
-from etcdmaint.diagnosis.facts import Facts, Role, Step
-from etcdmaint.diagnosis.model.calls import Verb
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, StepPurpose
+from etcdmaint.diagnosis.model.calls import AdvisedCommand
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.planning import reclaim, space_steps
 from etcdmaint.diagnosis.planning.causes import SpaceCause, cause_of
-from etcdmaint.diagnosis.planning.rescue_steps import without_alarm
+from etcdmaint.diagnosis.planning.rescue_steps import note_if_alarm_is_not_stored
 from etcdmaint.diagnosis.remedies import cures, writers
 from etcdmaint.diagnosis.remedies.defrag_steps import advised_run
 from etcdmaint.diagnosis.remedies.deletion import why_nospace_blocks_deletion
@@ -35,8 +35,9 @@ from etcdmaint.host.installer import EtcdInstaller, EtcdParentService
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import OLD
 
-_LOST_HOSTS = Step(
-    "If most of their hosts are gone for good, see docs/runbooks/LostMajority.md.", role=Role.NOTE
+_LOST_HOSTS = AdviceStep(
+    "If most of their hosts are gone for good, see docs/runbooks/LostMajority.md.",
+    role=StepPurpose.NOTE,
 )
 _WHAT_IS_LEFT = "See what is left to do, and how to give the space back:"
 
@@ -44,11 +45,11 @@ _WHAT_IS_LEFT = "See what is left to do, and how to give the space back:"
 def exiting_server(space: SpaceAnalysis) -> EtcdInstaller | None:
     """Return the installer if this file is what keeps its server from starting."""
     installer = space.facts.installer
-    is_full = space.facts.is_stopped and space.member.usage > NEARLY_FULL_SHARE
+    is_full = space.facts.is_stopped_members_file and space.member.usage > NEARLY_FULL_SHARE
     return installer if installer and installer.server and is_full else None
 
 
-def while_down(space: SpaceAnalysis) -> tuple[Step, ...]:
+def steps_for_stopped_member(space: SpaceAnalysis) -> tuple[AdviceStep, ...]:
     """Return the steps for the host's member, which is under NOSPACE or will be at its next write."""
     facts = space.facts
     assert facts.file is not None
@@ -57,7 +58,7 @@ def while_down(space: SpaceAnalysis) -> tuple[Step, ...]:
         replace(facts, file=replace(facts.file, has_checksum=True)), space.member
     )
     cause = cause_of(started)
-    usual_steps = space_steps.while_full(started, cause)
+    usual_steps = space_steps.steps_under_nospace(started, cause)
     installer = facts.installer
     if (
         installer
@@ -65,7 +66,9 @@ def while_down(space: SpaceAnalysis) -> tuple[Step, ...]:
         and is_well_below_quota(space.member.db_size, space.member.quota)
     ):
         return tuple(
-            _as_sequence(_start_with_room(space, installer.name, installer.server), Role.CURE)
+            _as_sequence(
+                _start_with_room(space, installer.name, installer.server), StepPurpose.CURE
+            )
         )
     # No server exits because of this file, so the member only has to be started.
     if not (installer and installer.server and exiting_server(space)):
@@ -79,52 +82,52 @@ def while_down(space: SpaceAnalysis) -> tuple[Step, ...]:
         *_remove_cause(started, raised, cause),
     )
     keeping_quota = _keep_quota(started, cause, installer, installer.server)
-    prevention = (each for each in group_steps(usual_steps) if each.role is Role.PREVENTION)
+    prevention = (each for each in group_steps(usual_steps) if each.role is StepPurpose.PREVENTION)
     return (
-        *_as_sequence(raising_quota, Role.CURE),
-        *_as_sequence(keeping_quota, Role.ALTERNATIVE),
+        *_as_sequence(raising_quota, StepPurpose.CURE),
+        *_as_sequence(keeping_quota, StepPurpose.ALTERNATIVE),
         *flatten_steps(prevention),
     )
 
 
-def _as_sequence(steps: Iterable[Step], role: Role) -> Iterator[Step]:
+def _as_sequence(steps: Iterable[AdviceStep], role: StepPurpose) -> Iterator[AdviceStep]:
     """Give the first numbered step the `role`, and make the others its sequels.
 
     Each needs the one before it, and no rule of the plan parts a step from its sequels.
     """
     for step in steps:
-        is_numbered = step.role not in (Role.NOTE, Role.WARNING)
+        is_numbered = step.role not in (StepPurpose.NOTE, StepPurpose.WARNING)
         yield replace(step, role=role) if is_numbered else step
-        role = Role.SEQUEL if is_numbered else role
+        role = StepPurpose.SEQUEL if is_numbered else role
 
 
-def _other_count(facts: Facts) -> int:
+def _other_count(facts: DiagnosisFacts) -> int:
     """Return how many other members the file lists."""
     return max(len(facts.file.members) - 1, 0) if facts.file else 0
 
 
-def _ask_others(facts: Facts) -> Iterator[Step]:
+def _ask_others(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
     """Warn to check another member first, if there is one.
 
     From this host, often only its own member is reached. The others may have been healed while it was down.
     """
     if _other_count(facts):
-        yield Step(
+        yield AdviceStep(
             f"First run `{facts.command('status')}` on another member's host. If etcd takes writes there, skip "
             "this plan. Then start only this member, with a quota that is larger than its file and no smaller "
             "than theirs, and defragment it.",
-            role=Role.WARNING,
+            role=StepPurpose.WARNING,
         )
 
 
-def _start(facts: Facts) -> Iterator[Step]:
+def _start(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
     """Yield the step that starts the members, for an etcd that starts although it is full."""
     who = "this member, and each other that is down" if _other_count(facts) else "the member"
-    yield Step(
+    yield AdviceStep(
         f"Start {who}. A full etcd still starts. If it does not stay up, read its log, and check its liveness "
         "probe: /health fails under NOSPACE, and /health?exclude=NOSPACE&serializable=true does not.",
-        role=Role.PREPARATION,
-        effect=Effect.RESTORES_MEMBER,
+        role=StepPurpose.PREPARATION,
+        effect=StepEffect.RESTORES_MEMBER,
     )
     yield from [_LOST_HOSTS] if _other_count(facts) else ()
 
@@ -134,86 +137,90 @@ def _missing_room(space: SpaceAnalysis, quota: int) -> int:
 
     A defragmentation copies the file. At each start, the server also copies the write-ahead log.
     """
-    if (disk := space.facts.directory_disk) is None:
+    if (disk := space.facts.data_directory_disk) is None:
         return 0
     # etcd deletes these when it starts.
     free = disk.free_bytes + sum(size for _, size in disk.failed_defrag_copies)
     # The file's growth to the quota, a copy of that size, a copy of the log, and one new file of the log.
-    return max(2 * quota - space.size + disk.wal_bytes + WAL_SEGMENT_BYTES - free, 0)
+    return max(2 * quota - space.db_size + disk.wal_bytes + WAL_SEGMENT_BYTES - free, 0)
 
 
 def _quota_that_fits(space: SpaceAnalysis) -> int:
     """Return the usual larger quota, or on a tight disk the least in which the file has room."""
     usual = cures.larger_quota(space.facts)
     # The file may take 80 % of it. The two minus signs round up to a whole MiB.
-    least = -int(-max(space.size, space.quota) / NEARLY_FULL_SHARE // (1 << 20)) << 20
+    least = -int(-max(space.db_size, space.quota) / NEARLY_FULL_SHARE // (1 << 20)) << 20
     return min(usual, least) if _missing_room(space, usual) else usual
 
 
-def _free_disk(space: SpaceAnalysis, quota: int) -> Iterator[Step]:
+def _free_disk(space: SpaceAnalysis, quota: int) -> Iterator[AdviceStep]:
     """Yield a step that frees disk space, if the volume is too small for this quota."""
     if missing := _missing_room(space, quota):
-        yield Step(
+        yield AdviceStep(
             f"Free {format_size(missing)} on the volume of etcd's data directory, or enlarge it. "
             "Otherwise it could fill up. Delete nothing in that directory (docs/runbooks/VolumeFull.md).",
-            effect=Effect.FREES_VOLUME,
+            effect=StepEffect.FREES_VOLUME,
         )
 
 
-def _raise_quota(space: SpaceAnalysis, installer: EtcdInstaller, size: int) -> Iterator[Step]:
+def _raise_quota(space: SpaceAnalysis, installer: EtcdInstaller, size: int) -> Iterator[AdviceStep]:
     """Yield the steps that set the quota to `size`, restart each server, and rescue etcd if need be."""
     facts = space.facts
     yield from _free_disk(space, size)
     command = installer.set_quota_command(size)
-    yield Step(
+    yield AdviceStep(
         f"Raise the quota to {format_size(size)}, which loses nothing. For {installer.name}, "
         f"{installer.describe_setting_quota(size)}{':' if command else '.'}",
         command,
         raises_quota=True,
-        effect=Effect.RAISES_QUOTA,
-        gain=size - int(space.quota),
+        effect=StepEffect.RAISES_QUOTA,
+        expected_bytes_gained=size - int(space.quota),
     )
-    yield Step(f"Restart {installer.name}:", installer.restart, effect=Effect.RESTARTS_MEMBERS)
+    yield AdviceStep(
+        f"Restart {installer.name}:", installer.restart, effect=StepEffect.RESTARTS_MEMBERS
+    )
     if _other_count(facts):
-        yield Step(
+        yield AdviceStep(
             "Take the last two steps on each other server that does not stay up, without waiting for this "
             "one. Once those are back, take them on the rest, one at a time, until each is back with its new "
             f"quota. Each needs {format_size(2 * size)} for etcd's file and a copy. Keep a quota that is "
             "larger already.",
-            effect=Effect.RAISES_QUOTA | Effect.RESTARTS_MEMBERS,
+            effect=StepEffect.RAISES_QUOTA | StepEffect.RESTARTS_MEMBERS,
         )
         yield _LOST_HOSTS
     yield _rescue_if_armed(replace(facts, raised_quota=size))
 
 
-def _start_with_room(space: SpaceAnalysis, name: str, server: EtcdParentService) -> Iterator[Step]:
+def _start_with_room(
+    space: SpaceAnalysis, name: str, server: EtcdParentService
+) -> Iterator[AdviceStep]:
     """Yield the steps for a file that has both the alarm and room.
 
     That happens when only this server's quota has been raised so far.
     """
     facts = space.facts
-    yield from _free_disk(space, space.size)  # The server may defragment the file at its start.
-    yield Step(
+    yield from _free_disk(space, space.db_size)  # The server may defragment the file at its start.
+    yield AdviceStep(
         f"Start {name}, unless it runs. Its file has room now. If it still exits, read its log:",
         server.start,
-        effect=Effect.RESTORES_MEMBER,
+        effect=StepEffect.RESTORES_MEMBER,
     )
     if _other_count(facts):
-        yield Step(
+        yield AdviceStep(
             "The other servers may still be full. On each that does not stay up, follow the plan of:",
             facts.command("diagnose"),
-            effect=Effect.MEASURES,
+            effect=StepEffect.MEASURES,
         )
         yield _LOST_HOSTS
     yield _rescue_if_armed(facts)
-    yield Step(_WHAT_IS_LEFT, facts.command("diagnose"), effect=Effect.MEASURES)
+    yield AdviceStep(_WHAT_IS_LEFT, facts.command("diagnose"), effect=StepEffect.MEASURES)
 
 
-def _rescue_if_armed(facts: Facts) -> Step:
+def _rescue_if_armed(facts: DiagnosisFacts) -> AdviceStep:
     return facts.step(
         f"Wait until `{facts.command('status')}` shows {'every' if _other_count(facts) else 'the'} member. "
         "Only if it still shows NOSPACE, rescue etcd. Only old revisions are lost:",
-        advised_run(facts, Verb.RESCUE),
+        advised_run(facts, AdvisedCommand.RESCUE),
     )
 
 
@@ -222,29 +229,33 @@ def _bytes_to_delete(space: SpaceAnalysis) -> float:
     return space.unreclaimable_bytes - NEARLY_FULL_SHARE * space.quota
 
 
-def _stop_writer(facts: Facts, cause: SpaceCause) -> Iterator[Step]:
+def _stop_writer(facts: DiagnosisFacts, cause: SpaceCause) -> Iterator[AdviceStep]:
     if cause.part and cause.evidence:
         yield writers.stop_writer_step(
-            facts, cause.evidence, Role.FOLLOW_UP, "or etcd fills again."
+            facts, cause.evidence, StepPurpose.FOLLOW_UP, "or etcd fills again."
         )
 
 
-def _remove_cause(space: SpaceAnalysis, raised: Facts, cause: SpaceCause) -> Iterator[Step]:
+def _remove_cause(
+    space: SpaceAnalysis, raised: DiagnosisFacts, cause: SpaceCause
+) -> Iterator[AdviceStep]:
     """Yield the steps after the raise: stop the writer, and delete objects or compact.
 
     `raised` are the facts as they will be once etcd takes writes, and the API server runs.
     """
     yield from _stop_writer(raised, cause)
-    if space.excess and not raised.undeletable:
-        yield from deletion_steps(raised, space.excess, Role.FOLLOW_UP, _bytes_to_delete(space))
+    if space.excess_live_group and not raised.undeletable:
+        yield from deletion_steps(
+            raised, space.excess_live_group, StepPurpose.FOLLOW_UP, _bytes_to_delete(space)
+        )
     elif cause.part == OLD:
         yield reclaim.compact_once_step(raised)
-    yield Step(_WHAT_IS_LEFT, raised.command("diagnose"), effect=Effect.MEASURES)
+    yield AdviceStep(_WHAT_IS_LEFT, raised.command("diagnose"), effect=StepEffect.MEASURES)
 
 
 def _keep_quota(
     space: SpaceAnalysis, cause: SpaceCause, installer: EtcdInstaller, server: EtcdParentService
-) -> Iterator[Step]:
+) -> Iterator[AdviceStep]:
     """Yield the alternative to a larger quota: stop the server, run its etcd alone, and make room in that.
 
     Without the server, etcd stays up and can be rescued.
@@ -256,32 +267,34 @@ def _keep_quota(
     release = facts.file.release if facts.file else ""
     program = f"etcd {release}" if release else "an etcd of the same minor release"
     only = " Do so only if etcd takes no writes on any server." if _other_count(facts) else ""
-    yield Step(
+    yield AdviceStep(
         f"To keep the quota, take the next steps instead of all those above.{only} You need {program}, "
         f"which etcdmaint does not ship. Stop {installer.name}{where}:",
         server.stop,
     )
     # k3s runs etcd as root. With a CIS profile, RKE2 gives the directory back to its user `etcd` at each start
     # (`chownr` in its pkg/executor/staticpod).
-    yield Step(
+    yield AdviceStep(
         f"As root, run that etcd{where} in a second terminal:",
         shlex.join(("etcd", f"--config-file={server.etcd_config}")),
-        effect=Effect.RESTORES_MEMBER,
+        effect=StepEffect.RESTORES_MEMBER,
     )
     if server.etcd_survives_stop:
-        yield Step("Skip this where etcd's Pod still runs: it outlives the server.", role=Role.NOTE)
+        yield AdviceStep(
+            "Skip this where etcd's Pod still runs: it outlives the server.", role=StepPurpose.NOTE
+        )
     yield from _make_room(space)
-    yield Step(f"End that etcd with Ctrl-C, and start {installer.name}{where}:", server.start)
+    yield AdviceStep(f"End that etcd with Ctrl-C, and start {installer.name}{where}:", server.start)
     yield from _stop_writer(facts, cause)
 
 
-def _make_room(space: SpaceAnalysis) -> Iterator[Step]:
+def _make_room(space: SpaceAnalysis) -> Iterator[AdviceStep]:
     """Yield the deletion and the rescue, or another `diagnose` if neither is known to suffice.
 
     No API server runs, so objects can only be deleted in etcd.
     """
     facts = space.facts
-    excess = space.excess
+    excess = space.excess_live_group
     # The objects may be deleted past the API server, enough of them are known to be safe to delete, and neither
     # NOSPACE, a finalizer nor a missing definition is in the way.
     is_purged = bool(
@@ -291,11 +304,11 @@ def _make_room(space: SpaceAnalysis) -> Iterator[Step]:
         and not (why_nospace_blocks_deletion(facts, excess) or facts.undeletable)
     )
     if excess and is_purged:
-        yield from deletion_steps(facts, excess, Role.CURE, _bytes_to_delete(space))
+        yield from deletion_steps(facts, excess, StepPurpose.CURE, _bytes_to_delete(space))
     if is_purged or space.rescue_suffices:
         text = "Make etcd accept writes again. Only old revisions are lost:"
-        yield facts.step(text, advised_run(facts, Verb.RESCUE))
-        yield from without_alarm(facts)
+        yield facts.step(text, advised_run(facts, AdvisedCommand.RESCUE))
+        yield from note_if_alarm_is_not_stored(facts)
     else:
         text = "See what can be deleted, and follow that plan up to its rescue:"
-        yield Step(text, facts.command("diagnose"), effect=Effect.MEASURES)
+        yield AdviceStep(text, facts.command("diagnose"), effect=StepEffect.MEASURES)

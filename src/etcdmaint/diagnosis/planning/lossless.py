@@ -11,7 +11,7 @@ from dataclasses import replace
 from etcdmaint.diagnosis.analysis import volume
 from etcdmaint.diagnosis.analysis.block_time import blocked_seconds
 from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
-from etcdmaint.diagnosis.model.pace import FAR_SECONDS
+from etcdmaint.diagnosis.model.pace import FORECAST_HORIZON_SECONDS
 from etcdmaint.diagnosis.remedies.defrag_steps import leader_has_room
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.target import RENEW_DEADLINE_SECONDS
@@ -22,11 +22,15 @@ from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 def defragmentation_suffices(space: SpaceAnalysis) -> bool:
     """Return whether a defragmentation makes room in every nearly full file, for hours, and does no harm."""
     facts = space.facts
-    if space.armed or not space.is_nearly_full or (facts.silent and not facts.accept_down):
+    if (
+        space.nospace_armed
+        or not space.is_nearly_full
+        or (facts.unreachable_voters and not facts.accept_down_flags)
+    ):
         return False
-    full = (each for each in facts.measured if each.usage > NEARLY_FULL_SHARE)
+    full = (each for each in facts.members_with_sizes if each.usage > NEARLY_FULL_SHARE)
     return (
-        all(SpaceAnalysis(facts, each).is_enough(each.reclaimable or 0) for each in full)
+        all(SpaceAnalysis(facts, each).is_enough_to_free(each.reclaimable or 0) for each in full)
         and _room_lasts(space)
         and _is_harmless(space)
     )
@@ -35,21 +39,27 @@ def defragmentation_suffices(space: SpaceAnalysis) -> bool:
 def _room_lasts(space: SpaceAnalysis) -> bool:
     """Return whether only the file's size is wrong, and the writes leave it below 80 % for six hours."""
     facts = space.facts
-    if facts.never_compacted or facts.flood_reported or space.seconds_left < FAR_SECONDS:
+    if (
+        facts.revisions_if_never_compacted
+        or facts.only_operator_sees_flood
+        or space.seconds_left < FORECAST_HORIZON_SECONDS
+    ):
         return False
-    if facts.pace is None:
+    if facts.growth_rates is None:
         return True
-    room = NEARLY_FULL_SHARE * space.member.limit if space.member.limit else 0
-    after = replace(facts.pace, room=float(room - (space.member.db_size_in_use or 0)))
-    return after.full_in(after.kept.most) >= FAR_SECONDS
+    room = NEARLY_FULL_SHARE * space.member.size_limit_bytes if space.member.size_limit_bytes else 0
+    after = replace(
+        facts.growth_rates, bytes_until_full=float(room - (space.member.db_size_in_use or 0))
+    )
+    return after.seconds_until_full(after.retention.most) >= FORECAST_HORIZON_SECONDS
 
 
 def _is_harmless(space: SpaceAnalysis) -> bool:
     """Return whether the larger copy fits the time and the disks, and the leader can be defragmented."""
     facts = space.facts
-    if facts.copy_is_too_large or volume.nearly_full(facts) or _stalls_controllers(space):
+    if facts.copy_is_too_large or volume.nearly_full_volumes(facts) or _stalls_controllers(space):
         return False
-    return all(map(_copy_fits, facts.measured)) and leader_has_room(facts)
+    return all(map(_copy_fits, facts.members_with_sizes)) and leader_has_room(facts)
 
 
 def _copy_fits(member: MemberReport) -> bool:
@@ -68,6 +78,6 @@ def _stalls_controllers(space: SpaceAnalysis) -> bool:
     with_history = blocked_seconds(space.facts, space.member, space.member.db_size_in_use or 0)
     without_history = blocked_seconds(space.facts, space.member, space.unreclaimable_bytes)
     decides = without_history < RENEW_DEADLINE_SECONDS <= with_history
-    return space.facts.kubernetes and (
+    return space.facts.is_kubernetes and (
         decides or with_history - without_history >= RENEW_DEADLINE_SECONDS
     )

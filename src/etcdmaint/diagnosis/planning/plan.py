@@ -1,10 +1,10 @@
 """Orders the steps of all findings into one numbered plan, which the reports of `diagnose` print. Pure.
 
-The `Role` of a step decides its position, and whether it is shown only among the details. A step that several
-findings advise is written once. No step's text is changed. An `Advice` is a step together with its warnings,
+The `StepPurpose` of a step decides its position, and whether it is shown only among the details. A step that several
+findings advise is written once. No step's text is changed. An `StepGroup` is a step together with its warnings,
 notes, sequels and alternatives.
 
-A finding is *urgent* unless it has one of the `CALM_STATES`. The roles `AT_ONCE` are preparation, cure and
+A finding is *urgent* unless it has one of the `CALM_STATES`. The roles `IMMEDIATE_PURPOSES` are preparation, cure and
 follow-up. A step has a `call` if it runs a command of etcdmaint that changes something.
 """
 
@@ -13,13 +13,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.diagnosis.analysis.step_groups import AT_ONCE, Advice, group_steps
-from etcdmaint.diagnosis.facts import Finding, Role, State, Step
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.analysis.step_groups import IMMEDIATE_PURPOSES, StepGroup, group_steps
+from etcdmaint.diagnosis.facts import AdviceStep, Finding, FindingLevel, StepPurpose
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.health.check_result import CheckName
 
-CALM_STATES = (State.BUSY, State.WORKS, State.CHECKED)
-_CHANGES = Effect.RESCUES | Effect.DELETES | Effect.RESTARTS_MEMBERS
+CALM_STATES = (FindingLevel.BUSY, FindingLevel.WORKS, FindingLevel.CHECKED)
+_CHANGES = StepEffect.RESCUES | StepEffect.DELETES | StepEffect.RESTARTS_MEMBERS
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,12 +27,14 @@ class PlannedStep:
     """A numbered step. Its `warnings` stand before its command, and its `notes` after it."""
 
     number: int
-    role: Role
+    role: StepPurpose
     text: str
     command: str = ""
     warnings: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
-    source: Step | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    source: AdviceStep | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,18 +80,22 @@ def plan_of(findings: Sequence[Finding]) -> Plan:
     parts = []
     for finding in shown:
         preparations = (
-            _advice_with_role(findings, Role.PREPARATION) if _changes_etcd(finding) else []
+            _advice_with_role(findings, StepPurpose.PREPARATION) if _changes_etcd(finding) else []
         )
         parts.append(
             writer.part(
-                finding, [*preparations, *_advice_with_role([finding], Role.DO_NOT, *AT_ONCE)]
+                finding,
+                [
+                    *preparations,
+                    *_advice_with_role([finding], StepPurpose.DO_NOT, *IMMEDIATE_PURPOSES),
+                ],
             )
         )
     # Prevention comes after every cure: a restart of the members needs all of them.
-    parts += writer.shared("To prevent it", _advice_with_role(shown, Role.PREVENTION))
+    parts += writer.shared("To prevent it", _advice_with_role(shown, StepPurpose.PREVENTION))
     # Leave out a minor finding if a warning above has reported its failed check already.
     not_yet_mentioned = [each for each in minor if each.check not in writer.warned_of]
-    details = writer.shared("More steps", _advice_with_role(shown, Role.DETAIL))
+    details = writer.shared("More steps", _advice_with_role(shown, StepPurpose.DETAIL))
     details += [writer.part(each, group_steps(each.steps)) for each in minor]
     also = tuple(
         f"{_minor_label(each)}: {each.summary.partition('. ')[0].rstrip('.')}."
@@ -99,7 +105,7 @@ def plan_of(findings: Sequence[Finding]) -> Plan:
 
 
 def _minor_label(finding: Finding) -> str:
-    return "Also" if finding.state is State.CHECKED else "Also found"
+    return "Also" if finding.state is FindingLevel.CHECKED else "Also found"
 
 
 def _main_findings(findings: Sequence[Finding]) -> list[Finding]:
@@ -108,27 +114,35 @@ def _main_findings(findings: Sequence[Finding]) -> list[Finding]:
     If none is urgent, they are the first finding and the first that has a cure, preferably by a command.
     """
     if urgent := [each for each in findings if each.state not in CALM_STATES]:
-        busy = (each for each in findings if each.state is State.BUSY)
-        return urgent + [each for each in busy if _advice_with_role([each], Role.PREPARATION)]
-    curable = [each for each in findings if _advice_with_role([each], Role.PREPARATION, Role.CURE)]
+        busy = (each for each in findings if each.state is FindingLevel.BUSY)
+        return urgent + [
+            each for each in busy if _advice_with_role([each], StepPurpose.PREPARATION)
+        ]
+    curable = [
+        each
+        for each in findings
+        if _advice_with_role([each], StepPurpose.PREPARATION, StepPurpose.CURE)
+    ]
     best = [each for each in curable if any(step.call for step in each.steps)] or curable
     first = findings[0]
     steps_of_same_state = (
         step for each in best[:1] if each.state is first.state for step in each.steps
     )
-    # The first finding may only report a failed `check`, which a warning of the best one repeats (`tells_of`).
-    if first.check and any(step.tells_of is first.check for step in steps_of_same_state):
+    # The first finding may only report a failed `check`, which a warning of the best one repeats (`repeats_check`).
+    if first.check and any(step.repeats_check is first.check for step in steps_of_same_state):
         return best[:1]  # Its warning says what the first one does.
     return [each for each in findings if each is first or each in best[:1]]
 
 
 def _changes_etcd(finding: Finding) -> bool:
     """Return whether the finding's steps change etcd, and so must wait for all findings' preparations."""
-    steps = (step for each in _advice_with_role([finding], *AT_ONCE) for step in each.steps)
+    steps = (
+        step for each in _advice_with_role([finding], *IMMEDIATE_PURPOSES) for step in each.steps
+    )
     return any(step.call or step.effect & _CHANGES for step in steps)
 
 
-def _advice_with_role(findings: Iterable[Finding], *roles: Role) -> list[Advice]:
+def _advice_with_role(findings: Iterable[Finding], *roles: StepPurpose) -> list[StepGroup]:
     return [
         advice for each in findings for advice in group_steps(each.steps) if advice.role in roles
     ]
@@ -137,22 +151,22 @@ def _advice_with_role(findings: Iterable[Finding], *roles: Role) -> list[Advice]
 class _PlanWriter:
     """Numbers the steps, and leaves out what it has written before."""
 
-    def __init__(self, state: State) -> None:
+    def __init__(self, state: FindingLevel) -> None:
         self._worst_state = state
         self._number = 0
-        self._written_steps: set[Step] = set()
+        self._written_steps: set[AdviceStep] = set()
         self._written_commands: set[str] = set()
         self.warned_of: set[CheckName] = set()
 
-    def part(self, finding: Finding, groups: Sequence[Advice]) -> PlanPart:
+    def part(self, finding: Finding, groups: Sequence[StepGroup]) -> PlanPart:
         """Return the part of the plan for a finding with these steps."""
-        banned = (step for each in groups if each.role is Role.DO_NOT for step in each.steps)
+        banned = (step for each in groups if each.role is StepPurpose.DO_NOT for step in each.steps)
         do_not = tuple(step.text for step in banned if self._is_new(step))
         heading = (
             "What helps" if finding.state in CALM_STATES else "Then" if self._number else "Do now"
         )
         sections = self._sections(
-            heading, [each for each in groups if each.role is not Role.DO_NOT]
+            heading, [each for each in groups if each.role is not StepPurpose.DO_NOT]
         )
         # A label such as WORKS would mislead below a worse finding.
         state_fits = finding.state not in CALM_STATES or finding.state is self._worst_state
@@ -160,13 +174,13 @@ class _PlanWriter:
             finding, finding.state if state_fits else _minor_label(finding), do_not, sections
         )
 
-    def shared(self, heading: str, groups: Sequence[Advice]) -> list[PlanPart]:
+    def shared(self, heading: str, groups: Sequence[StepGroup]) -> list[PlanPart]:
         """Write steps of several findings, if any is new."""
         sections = self._sections(heading, groups, later=heading)
         return [PlanPart(None, sections=sections)] if sections else []
 
     def _sections(
-        self, first: str, groups: Sequence[Advice], later: str = "Then"
+        self, first: str, groups: Sequence[StepGroup], later: str = "Then"
     ) -> tuple[Section, ...]:
         """Put the steps below headings: `first`, then `later` once the cures have ended, and "Or".
 
@@ -175,10 +189,12 @@ class _PlanWriter:
         sections: list[Section] = []
         heading = first
         for advice in groups:
-            if sections and (heading == "Or" or advice.role not in (Role.PREPARATION, Role.CURE)):
+            if sections and (
+                heading == "Or" or advice.role not in (StepPurpose.PREPARATION, StepPurpose.CURE)
+            ):
                 heading = later
             for index, step in enumerate(self._numbered(advice)):
-                is_alternative = step.role is Role.ALTERNATIVE and index > 0
+                is_alternative = step.role is StepPurpose.ALTERNATIVE and index > 0
                 heading = "Or" if is_alternative else heading
                 if is_alternative or not sections or sections[-1].heading != heading:
                     sections.append(Section(heading, ()))
@@ -189,11 +205,11 @@ class _PlanWriter:
         }
         return tuple(sections)
 
-    def _numbered(self, advice: Advice) -> Iterator[PlannedStep]:
+    def _numbered(self, advice: StepGroup) -> Iterator[PlannedStep]:
         """Yield the advice as numbered steps, or nothing if its first step or command was written before."""
-        if advice.lead.command in self._written_commands or not self._is_new(advice.lead):
+        if advice.main_step.command in self._written_commands or not self._is_new(advice.main_step):
             return
-        self.warned_of |= {each.tells_of for each in advice.steps if each.tells_of}
+        self.warned_of |= {each.repeats_check for each in advice.steps if each.repeats_check}
         for item in advice.items:
             self._number += 1
             before, after = (
@@ -202,13 +218,15 @@ class _PlanWriter:
             )
             step = item.step
             # A person may have skipped an earlier restart, and its warnings.
-            if Effect.RESTARTS_MEMBERS in step.effect:
+            if StepEffect.RESTARTS_MEMBERS in step.effect:
                 before = tuple(each.text for each in item.warnings)
             yield PlannedStep(self._number, step.role, step.text, step.command, before, after, step)
 
-    def _is_new(self, step: Step) -> bool:
+    def _is_new(self, step: AdviceStep) -> bool:
         """Return whether the step has not been written yet, and record it as written."""
-        same = replace(step, role=Role.CURE)  # A step that was moved forward has another role.
+        same = replace(
+            step, role=StepPurpose.CURE
+        )  # A step that was moved forward has another role.
         is_new = same not in self._written_steps
         self._written_steps.add(same)
         return is_new

@@ -3,9 +3,9 @@
 A compaction turns old revisions (the *history*) into free pages, and a defragmentation gives free pages back to
 the disk. `space_steps.py` calls `reclaim_steps`.
 
-`space` is the analysis of the fullest member. Its `parts` are the bytes of old revisions (`OLD`), free pages
-and so on, and are known if it `is_counted`. Its `reclaiming_suffices` if the two commands make enough room. Its
-`excess` is the largest group of objects, if there is too much live data. `facts.silent` are the voters that do
+`space` is the analysis of the fullest member. Its `bytes_by_part` are the bytes of old revisions (`OLD`), free pages
+and so on, and are known if it `contents_are_known`. Its `reclaiming_suffices` if the two commands make enough room. Its
+`excess_live_group` is the largest group of objects, if there is too much live data. `facts.unreachable_voters` are the voters that do
 not answer.
 """
 
@@ -17,18 +17,22 @@ from dataclasses import replace
 from etcdmaint.diagnosis.analysis import snapshots, volume
 from etcdmaint.diagnosis.analysis.quotas import comparable_quota
 from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
-from etcdmaint.diagnosis.analysis.time_left import HISTORY_SECONDS
-from etcdmaint.diagnosis.facts import Facts, Role, Step
-from etcdmaint.diagnosis.findings.fragmentation import blocking, is_due, unsafe_warning
-from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.analysis.time_left import USUAL_HISTORY_SECONDS
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, StepPurpose
+from etcdmaint.diagnosis.findings.fragmentation import (
+    describe_defrag_blocking,
+    is_due_for_defrag,
+    unsafe_release_warnings,
+)
+from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, AdvisedCommand
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.planning.lossless import defragmentation_suffices
 from etcdmaint.diagnosis.planning.rescue_steps import full_learners
 from etcdmaint.diagnosis.remedies.defrag_steps import (
+    adapt_to_leader_transfer,
     advised_run,
-    due_rule,
-    shrink_learners,
-    sparing_leases,
+    narrowest_rule_selecting,
+    shrink_learner_steps,
 )
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
@@ -38,7 +42,7 @@ _AFTER_DELETION = "Only after a deletion: "
 _WITHOUT_PROTECTION = "Only if quota protection does not run: "
 
 
-def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
+def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[AdviceStep]:
     """Yield the compaction and the defragmentation, each if it helps.
 
     They are the cure only if they gain enough. Otherwise they follow the step that does. `deletable` is the
@@ -51,25 +55,28 @@ def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
     is_cure = is_lossless or (
         space.reclaiming_suffices and not (follows_deletion or space.has_smaller_quota)
     )
-    role = Role.CURE if is_cure else Role.FOLLOW_UP
+    role = StepPurpose.CURE if is_cure else StepPurpose.FOLLOW_UP
     condition = _AFTER_DELETION if follows_deletion and not drops_history else ""
     compacts = follows_deletion or (drops_history and not _is_under_way(space))
     if compacts and is_cure and _needs_rescue(space):
         yield from _rescue_without_alarm(space)
-        yield from shrink_learners(facts, full_learners(facts), role)
+        yield from shrink_learner_steps(facts, full_learners(facts), role)
         return
     if compacts and space.is_left_to_protection:
-        role = Role.FOLLOW_UP
+        role = StepPurpose.FOLLOW_UP
         condition = _WITHOUT_PROTECTION
     if compacts:
-        yield replace(compact_once_step(facts, condition, role), gain=compactable_bytes(space))
+        yield replace(
+            compact_once_step(facts, condition, role),
+            expected_bytes_gained=compactable_bytes(space),
+        )
     gain = (
-        space.size
+        space.db_size
         - space.unreclaimable_bytes
-        - (0 if drops_history or follows_deletion else space.parts[OLD])
+        - (0 if drops_history or follows_deletion else space.bytes_by_part[OLD])
     )
     # It gives back at least a twentieth of the file.
-    helps = space.is_counted and 20 * gain >= space.size
+    helps = space.contents_are_known and 20 * gain >= space.db_size
     if _can_begin(facts) and (is_cure or follows_deletion or helps):
         yield from _defragmentation(
             space,
@@ -77,22 +84,26 @@ def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[Step]:
             gain,
             deletable * follows_deletion,
             # If over a tenth of the file is free already, it helps without the deletion too.
-            "" if 10 * space.parts[FREE] > space.size else condition,
+            "" if 10 * space.bytes_by_part[FREE] > space.db_size else condition,
         )
-    yield from shrink_learners(facts, full_learners(facts), role)
+    yield from shrink_learner_steps(facts, full_learners(facts), role)
 
 
-def _can_begin(facts: Facts) -> bool:
+def _can_begin(facts: DiagnosisFacts) -> bool:
     """Return whether a run may go on without the missing voters.
 
     It may not if one of them is known to run, and so would be left full, or if half of the voters are missing.
     """
-    return bool(facts.accept_down) or not facts.silent
+    return bool(facts.accept_down_flags) or not facts.unreachable_voters
 
 
 def _is_under_way(space: SpaceAnalysis) -> bool:
     """Return whether a running compaction leaves little history, and there is time to wait for it."""
-    return space.is_compacting and not _is_pressing(space) and 10 * space.parts[OLD] <= space.size
+    return (
+        space.is_compacting
+        and not _is_pressing(space)
+        and 10 * space.bytes_by_part[OLD] <= space.db_size
+    )
 
 
 def _needs_rescue(space: SpaceAnalysis) -> bool:
@@ -103,23 +114,26 @@ def _needs_rescue(space: SpaceAnalysis) -> bool:
     )
 
 
-def _rescue_without_alarm(space: SpaceAnalysis) -> list[Step]:
+def _rescue_without_alarm(space: SpaceAnalysis) -> list[AdviceStep]:
     """Return the step that compacts and defragments an etcd whose next write may arm NOSPACE."""
     facts = space.facts
-    lost = "" if facts.kubernetes else " Older revisions can no longer be read."
+    lost = "" if facts.is_kubernetes else " Older revisions can no longer be read."
     text = (
         f"Drop all history but the last 5 seconds, and give the space back.{lost} This asks first. etcd may "
         "refuse writes until it has ended:"
     )
     # etcd still takes writes, so a missing member is brought back first.
-    call = replace(advised_run(facts, Verb.RESCUE, accept_down=False), without_alarm=True)
-    gain = space.size - space.unreclaimable_bytes
-    return [*unsafe_warning(facts), replace(facts.step(text, call), gain=gain)]
+    call = replace(advised_run(facts, AdvisedCommand.RESCUE, accept_down=False), without_alarm=True)
+    gain = space.db_size - space.unreclaimable_bytes
+    return [
+        *unsafe_release_warnings(facts),
+        replace(facts.step(text, call), expected_bytes_gained=gain),
+    ]
 
 
 def _defragmentation(
-    space: SpaceAnalysis, role: Role, gain: int, deleted_bytes: int, condition: str
-) -> list[Step]:
+    space: SpaceAnalysis, role: StepPurpose, gain: int, deleted_bytes: int, condition: str
+) -> list[AdviceStep]:
     """Return the `defrag` step with its warnings, and with flags that select the members that must shrink.
 
     `gain` is the bytes that it is expected to give back. `deleted_bytes` are those of a deletion before it. Its
@@ -130,23 +144,37 @@ def _defragmentation(
     facts = space.facts
     freed = compactable_bytes(space) if _drops_history(space) else 0
     # Live data may be this much larger than estimated, and so much less may be freed.
-    sample_error = space.live.most - space.live.likely
-    rule = due_rule(due, max(freed - sample_error, 0))
+    sample_error = space.live_bytes_range.most - space.live_bytes_range.likely
+    rule = narrowest_rule_selecting(due, max(freed - sample_error, 0))
     # `rule.all`: no threshold would select the due members, unless the deletion is counted too.
     if deleted_bytes and rule and rule.all:
         # A person may keep many of the objects, so the default would ask for too much.
         rule = (
-            due_rule(due, max(compactable_bytes(space) + deleted_bytes - sample_error, 0))
+            narrowest_rule_selecting(
+                due, max(compactable_bytes(space) + deleted_bytes - sample_error, 0)
+            )
             or ADVISED_DEFRAG_RULE
         )
-    call = advised_run(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
+    call = advised_run(
+        facts, AdvisedCommand.DEFRAG, rule, accept_down=bool(facts.unreachable_voters)
+    )
     call = replace(call, after_compaction=bool(freed or deleted_bytes))
-    step = replace(facts.step(condition + _describe_defragmentation(space), call, role), gain=gain)
+    step = replace(
+        facts.step(condition + _describe_defragmentation(space), call, role),
+        expected_bytes_gained=gain,
+    )
     # What a deletion leaves is not known yet. The command warns by what it finds then.
     if deleted_bytes:
-        return [*unsafe_warning(facts), step]
-    selected = [each for each in facts.measured if freed or (rule and rule.all) or is_due(each)]
-    return [*unsafe_warning(facts), *sparing_leases(facts, step, selected, freed)]
+        return [*unsafe_release_warnings(facts), step]
+    selected = [
+        each
+        for each in facts.members_with_sizes
+        if freed or (rule and rule.all) or is_due_for_defrag(each)
+    ]
+    return [
+        *unsafe_release_warnings(facts),
+        *adapt_to_leader_transfer(facts, step, selected, freed),
+    ]
 
 
 def compactable_bytes(space: SpaceAnalysis) -> int:
@@ -154,12 +182,16 @@ def compactable_bytes(space: SpaceAnalysis) -> int:
 
     The unexplained bytes count too, because keys that were deleted long ago are among them.
     """
-    return space.parts[OLD] + space.parts[UNEXPLAINED] if space.is_counted else 0
+    return (
+        space.bytes_by_part[OLD] + space.bytes_by_part[UNEXPLAINED]
+        if space.contents_are_known
+        else 0
+    )
 
 
 def _is_pressing(space: SpaceAnalysis) -> bool:
     """Return whether the present writes mostly become history, and fill etcd within ten minutes."""
-    return space.facts.rewriting and space.seconds_left < HISTORY_SECONDS
+    return space.facts.writes_are_mostly_updates and space.seconds_left < USUAL_HISTORY_SECONDS
 
 
 def _drops_history(space: SpaceAnalysis) -> bool:
@@ -170,23 +202,27 @@ def _drops_history(space: SpaceAnalysis) -> bool:
     if defragmentation_suffices(space):
         return False
     in_use = space.member.db_size_in_use or 0
-    old = space.parts[OLD]
+    old = space.bytes_by_part[OLD]
     # Either only dropping history gets the size in use below 80 % of the quota, or history is the larger part
     # of the gain, and the rest is not enough.
     room_depends_on_it = (
         in_use - old < NEARLY_FULL_SHARE * comparable_quota(space.member.quota) < in_use
     )
-    gain_without_history = space.size - space.unreclaimable_bytes - old
-    room_depends_on_it |= old > gain_without_history and not space.is_enough(gain_without_history)
+    gain_without_history = space.db_size - space.unreclaimable_bytes - old
+    room_depends_on_it |= old > gain_without_history and not space.is_enough_to_free(
+        gain_without_history
+    )
     is_needed = room_depends_on_it and space.is_nearly_full and space.reclaiming_suffices
-    return is_needed or _is_pressing(space) or 10 * compactable_bytes(space) > space.size
+    return is_needed or _is_pressing(space) or 10 * compactable_bytes(space) > space.db_size
 
 
 def _needs_deletion(space: SpaceAnalysis) -> bool:
     """Return whether the room depends on a deletion of objects, leases or users."""
     if space.blamed_part in (LEASES, USERS):
-        return space.exceeds(space.live.likely + sum(space.facts.other.values()))
-    return space.excess is not None
+        return space.live_data_exceeds(
+            space.live_bytes_range.likely + sum(space.facts.non_key_bytes.values())
+        )
+    return space.excess_live_group is not None
 
 
 def _members_to_shrink(space: SpaceAnalysis) -> list[MemberReport]:
@@ -195,40 +231,47 @@ def _members_to_shrink(space: SpaceAnalysis) -> list[MemberReport]:
     member = space.member
     if full := [each for each in facts.voters if each.usage > NEARLY_FULL_SHARE]:
         return full
-    # `Pace.room` leaves out the free pages if the writes cannot use them.
-    is_fragmented = facts.pace and facts.pace.room <= (member.limit or 0) - space.size
+    # `Pace.bytes_until_full` leaves out the free pages if the writes cannot use them.
+    is_fragmented = (
+        facts.growth_rates
+        and facts.growth_rates.bytes_until_full <= (member.size_limit_bytes or 0) - space.db_size
+    )
     return (
-        list(filter(is_due, facts.measured)) if is_fragmented or volume.nearly_full(facts) else []
+        list(filter(is_due_for_defrag, facts.members_with_sizes))
+        if is_fragmented or volume.nearly_full_volumes(facts)
+        else []
     )
 
 
 def _describe_defragmentation(space: SpaceAnalysis) -> str:
     give = "Give"
     starts = "starts without asking"
-    if space.facts.silent:
+    if space.facts.unreachable_voters:
         give = "If the missing members cannot be brought back first, give"
         starts = "asks first"
     if space.is_compacting:
         starts = "waits for the running compaction"
-    return f"{give} free space back to the disk. This {starts}, and {blocking(space.facts)}:"
+    return f"{give} free space back to the disk. This {starts}, and {describe_defrag_blocking(space.facts)}:"
 
 
-def compact_once_step(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Step:
+def compact_once_step(
+    facts: DiagnosisFacts, condition: str = "", role: StepPurpose = StepPurpose.CURE
+) -> AdviceStep:
     """Return the step that compacts once, with `condition` before its text.
 
     While a snapshot is read, the step is to wait: a compaction would take room and free none.
     """
     if snapshots.members_with_snapshot(facts):
-        return Step(
+        return AdviceStep(
             "A compaction frees no page while a snapshot is read. Run `diagnose` again after that.",
             role=role,
-            effect=Effect.WAITS,
+            effect=StepEffect.WAITS,
         )
-    lost = "" if facts.kubernetes else " Older revisions can no longer be read."
+    lost = "" if facts.is_kubernetes else " Older revisions can no longer be read."
     text = (
         f"Drop all history but the last 5 seconds.{lost} Watchers that are further behind must list "
         "again:"
     )
     command = facts.command("compact", "--interval=5s")
-    call = AdvisedCall(Verb.COMPACT)
-    return Step(condition + text, command, call, role=role, effect=call.effect)
+    call = AdvisedCall(AdvisedCommand.COMPACT)
+    return AdviceStep(condition + text, command, call, role=role, effect=call.effect)

@@ -3,13 +3,13 @@
 The command `rescue` compacts, defragments, and disarms the alarm NOSPACE. `space_steps.py` and `space.py` add
 these steps to the finding on space.
 
-These fields of the `Facts` decide the steps:
+These fields of the `DiagnosisFacts` decide the steps:
 
-- `silent`: the voters that do not answer. `accept_down`: the flags to go on without them; empty if one is known
+- `unreachable_voters`: the voters that do not answer. `accept_down`: the flags to go on without them; empty if one is known
   to run, or if half of the voters are missing.
-- `restarted` and `statefulset`: members have just restarted, or run in Pods. A missing one may then come back.
-- `file`: a database file was read instead of a running etcd. `is_stopped`: it is a stopped member's own.
-- `held`: quota protection is *on hold*: it leaves NOSPACE armed, because the members lack room for more raft
+- `just_restarted_members` and `statefulset`: members have just restarted, or run in Pods. A missing one may then come back.
+- `file`: a database file was read instead of a running etcd. `is_stopped_members_file`: it is a stopped member's own.
+- `protection_is_on_hold`: quota protection is *on hold*: it leaves NOSPACE armed, because the members lack room for more raft
   log.
 - `raised_quota`: the quota that an earlier step of the plan sets.
 """
@@ -19,60 +19,65 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis.facts import Evidence, Facts, Role, Step
-from etcdmaint.diagnosis.findings.fragmentation import unsafe_warning
-from etcdmaint.diagnosis.model.calls import Verb
-from etcdmaint.diagnosis.model.effects import Effect
-from etcdmaint.diagnosis.remedies.brake import brake_in_rescue
-from etcdmaint.diagnosis.remedies.defrag_steps import advised_run, learners_of, shrink_learners
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, ObjectGroup, StepPurpose
+from etcdmaint.diagnosis.findings.fragmentation import unsafe_release_warnings
+from etcdmaint.diagnosis.model.calls import AdvisedCommand
+from etcdmaint.diagnosis.model.effects import StepEffect
+from etcdmaint.diagnosis.remedies.brake import rescue_with_brake_steps
+from etcdmaint.diagnosis.remedies.defrag_steps import advised_run, learners_of, shrink_learner_steps
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
 
-_PROBE = Step(
+_PROBE = AdviceStep(
     "If members restart by themselves, a liveness probe on /health may kill them: it fails under NOSPACE. "
     "Change the probe to /health?exclude=NOSPACE&serializable=true.",
-    role=Role.NOTE,
+    role=StepPurpose.NOTE,
 )
 _LOCK_IS_HELD = "Another client holds the lock that a rescue takes."
 
 
-def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) -> Iterator[Step]:
+def rescue_steps(
+    facts: DiagnosisFacts, flood: ObjectGroup | None, gain: int | None = None
+) -> Iterator[AdviceStep]:
     """Yield the `rescue` step, with what has to come before and after it.
 
     `flood` is the group whose writer may need a brake, which denies its new objects. `gain` is the bytes that
     the rescue is expected to free.
     """
-    down_flags = facts.accept_down
+    down_flags = facts.accept_down_flags
     learners = full_learners(facts)
     # A member that is named as down, and comes back, would be left full.
-    call = advised_run(facts, Verb.RESCUE, accept_down=not _awaits_members(facts))
-    if facts.is_stopped:
+    call = advised_run(facts, AdvisedCommand.RESCUE, accept_down=not _awaits_members(facts))
+    if facts.is_stopped_members_file:
         yield from _plain_etcd(facts)
     # A learner's file can shrink only once history is dropped. If the bytes in use leave room in the quota,
     # the learners are shrunk first. Otherwise that follows the rescue, which compacts, and is then run again.
     learners_can_shrink = all(
         is_well_below_quota(each.db_size_in_use, each.quota) for each in learners
     )
-    yield from shrink_learners(facts, learners if learners_can_shrink else [], Role.PREPARATION)
+    yield from shrink_learner_steps(
+        facts, learners if learners_can_shrink else [], StepPurpose.PREPARATION
+    )
     lead = "Make etcd accept writes again"
     # A sentence on why a rescue seems to be running, or "". Under NOSPACE, a *ticket* serves as its lock.
-    sign_of_rescue = facts.rescuing or _LOCK_IS_HELD * facts.ticket_held
+    sign_of_rescue = facts.sign_of_running_rescue or _LOCK_IS_HELD * facts.rescue_lock_is_held
     # Quota protection that is on hold leaves the rescue to a person, so waiting for it would not help.
-    if sign_of_rescue and facts.held:
-        yield Step(
-            f"Make sure that no other person runs a rescue. {sign_of_rescue}", role=Role.WARNING
+    if sign_of_rescue and facts.protection_is_on_hold:
+        yield AdviceStep(
+            f"Make sure that no other person runs a rescue. {sign_of_rescue}",
+            role=StepPurpose.WARNING,
         )
     elif sign_of_rescue:
         text = f"Look again in a minute: a rescue may be running. {sign_of_rescue}"
-        yield Step(text, role=Role.PREPARATION, effect=Effect.WAITS)
+        yield AdviceStep(text, role=StepPurpose.PREPARATION, effect=StepEffect.WAITS)
         lead = "If etcd is still full then, make it accept writes again"
-    if facts.silent and not down_flags:
-        yield Step("Make every member reachable from here first.", role=Role.WARNING)
-    yield from unsafe_warning(facts)
+    if facts.unreachable_voters and not down_flags:
+        yield AdviceStep("Make every member reachable from here first.", role=StepPurpose.WARNING)
+    yield from unsafe_release_warnings(facts)
     lost = "Only old revisions are lost"
-    if not facts.kubernetes:
+    if not facts.is_kubernetes:
         lost = "Current values stay, but old revisions can no longer be read"
     # The rescue first tries to disarm the alarm, and compacts only if that fails.
     if not facts.file and all(
@@ -82,68 +87,74 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
             "Every member has room, so history is kept. Only if the alarm stays armed, it is dropped, and old "
             "revisions can no longer be read"
         )
-    yield replace(facts.step(f"{lead}. {lost}:", call), gain=gain)
-    yield from (Step(text, role=Role.NOTE) for text in _notes(facts))
-    yield from without_alarm(facts)
+    yield replace(facts.step(f"{lead}. {lost}:", call), expected_bytes_gained=gain)
+    yield from (AdviceStep(text, role=StepPurpose.NOTE) for text in _notes(facts))
+    yield from note_if_alarm_is_not_stored(facts)
     # For Pods, the rescue reads the probe itself.
-    if (facts.silent or facts.restarted or facts.is_stopped) and not facts.statefulset:
-        yield replace(_PROBE, role=Role.DETAIL) if facts.is_stopped else _PROBE
+    if (
+        facts.unreachable_voters or facts.just_restarted_members or facts.is_stopped_members_file
+    ) and not facts.statefulset:
+        yield replace(_PROBE, role=StepPurpose.DETAIL) if facts.is_stopped_members_file else _PROBE
     if not learners_can_shrink:
-        yield from shrink_learners(facts, learners)
+        yield from shrink_learner_steps(facts, learners)
         again = "NOSPACE stays armed until that is done. Then:"
         yield facts.step(again, call)
-    if facts.is_stopped:
-        yield Step("If you have started a plain etcd, stop it. Then start the application.")
-    yield from brake_in_rescue(facts, flood, rescue=call) if flood else ()
+    if facts.is_stopped_members_file:
+        yield AdviceStep("If you have started a plain etcd, stop it. Then start the application.")
+    yield from rescue_with_brake_steps(facts, flood, rescue=call) if flood else ()
 
 
-def without_alarm(facts: Facts) -> Iterator[Step]:
+def note_if_alarm_is_not_stored(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
     """Yield a note on what to do if the rescue finds no alarm, for a file that has none stored.
 
     A rescue begins only under NOSPACE, and a full etcd that nobody writes to does not arm it.
     """
     if facts.file and not any(AlarmKind.NOSPACE in each.alarms for each in facts.members):
-        yield Step(
+        yield AdviceStep(
             "If it says that NOSPACE is not armed, it has made no room. Then run the `diagnose` that it "
             "prints, and follow that plan before you go on.",
-            role=Role.NOTE,
+            role=StepPurpose.NOTE,
         )
 
 
-def _awaits_members(facts: Facts) -> bool:
+def _awaits_members(facts: DiagnosisFacts) -> bool:
     """Return whether the missing members may be restarting. One that has never started is not."""
-    only_unstarted = {each.role for each in facts.silent} == {"unstarted"}
-    return bool(facts.statefulset or (facts.restarted and not only_unstarted))
+    only_unstarted = {each.role for each in facts.unreachable_voters} == {"unstarted"}
+    return bool(facts.statefulset or (facts.just_restarted_members and not only_unstarted))
 
 
-def _notes(facts: Facts) -> Iterator[str]:
+def _notes(facts: DiagnosisFacts) -> Iterator[str]:
     """Yield the notes that follow the rescue's command: on the writer, on missing members, and on the quota."""
-    if facts.held:
+    if facts.protection_is_on_hold:
         yield "Keep the writer stopped: a rescue does not shorten the raft log."
-    if (flags := facts.accept_down) and _awaits_members(facts):
+    if (flags := facts.accept_down_flags) and _awaits_members(facts):
         yield f"The rescue waits for members that restart. If one stays down, add {' '.join(flags)}."
     elif flags:
         yield "Leave out --accept-down for each member that you can bring back first."
-    if not (facts.file or all(each.quota for each in facts.measured)):
+    if not (facts.file or all(each.quota for each in facts.members_with_sizes)):
         yield (
             "The quota is not known. If NOSPACE stays armed for that reason, add --quota-backend-bytes with "
             "the members' own value (2Gi if they set none)."
         )
-    elif facts.raised_quota and not facts.is_stopped and "--quota" in " ".join(facts.run_flags):
+    elif (
+        facts.raised_quota
+        and not facts.is_stopped_members_file
+        and "--quota" in " ".join(facts.run_flags)
+    ):
         yield "If you have not raised the quota, give the present one instead."
 
 
-def _plain_etcd(facts: Facts) -> Iterator[Step]:
+def _plain_etcd(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
     """Yield the steps that start an etcd on a stopped member's files, so that it can be rescued."""
     lead = "etcd starts while it is full, but an application that embeds it, such as k3s or Milvus, may exit."
     if not facts.file or len(facts.file.members) != 1:
         quota = "the new quota" if facts.raised_quota else "quota"
-        yield Step(
+        yield AdviceStep(
             f"Start a majority of the members. {lead} If yours does, on each member's host, stop the "
             "application, and back up etcd's data directory DIR. As root, start a plain etcd of the same "
             f"minor release with `{offline_commands.start_command('FLAGS')}`. FLAGS are that member's name, URLs, "
             f"certificates and {quota}.",
-            effect=Effect.RESTORES_MEMBER,
+            effect=StepEffect.RESTORES_MEMBER,
         )
         return
     size = facts.raised_quota or facts.members[0].quota
@@ -160,18 +171,18 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
             ". BYTES is the application's quota, or 2147483648 if it sets none. With a larger one, the rescue "
             "may free nothing"
         )
-    yield Step(
+    yield AdviceStep(
         f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR, which has "
         f"the folder `member`. As root, start a plain etcd of the same minor release{quota_hint}:",
         offline_commands.start_command(flags, has_wal_dir=has_wal_dir),
-        effect=Effect.RESTORES_MEMBER,
+        effect=StepEffect.RESTORES_MEMBER,
     )
-    yield Step(
+    yield AdviceStep(
         f"It has no TLS, so other users of the host can reach it. Add --endpoints={url} to the next command.",
-        role=Role.NOTE,
+        role=StepPurpose.NOTE,
     )
 
 
-def full_learners(facts: Facts) -> list[MemberReport]:
+def full_learners(facts: DiagnosisFacts) -> list[MemberReport]:
     """Return the learners whose files take over 80 % of their quota."""
     return [each for each in learners_of(facts) if each.usage > NEARLY_FULL_SHARE]

@@ -1,6 +1,6 @@
 """Builds the finding that etcd is full, or soon will be. Pure.
 
-`conclusions.py` calls `full`. This file chooses the state and the summary. What takes the space decides what
+`conclusions.py` calls `space_findings`. This file chooses the state and the summary. What takes the space decides what
 helps: `planning/causes.py` finds the cause, and `planning/space_steps.py` the steps.
 
 A *rescue* compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* compacts early, and rescues
@@ -9,13 +9,13 @@ by itself. A *flood* is a stream of new objects that fills etcd.
 The rules ask a `SpaceAnalysis` of the fullest member:
 
 - `armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota.
-- `seconds_left`: until etcd may be full; infinite if that is not expected. `facts.full_in` is set only if that
-  time is certain enough to state, and `facts.full_by` names its source.
-- `history_fills`: etcd would last much longer without the old revisions (*history*) of the present writes.
-- `has_just_begun`: etcd is under a tenth full, with over an hour left, and only seconds of writes suggest a
+- `seconds_left`: until etcd may be full; infinite if that is not expected. `facts.seconds_until_full` is set only if that
+  time is certain enough to state, and `facts.forecast_basis` names its source.
+- `history_is_filling_etcd`: etcd would last much longer without the old revisions (*history*) of the present writes.
+- `growth_has_just_begun`: etcd is under a tenth full, with over an hour left, and only seconds of writes suggest a
   risk.
 
-`facts.is_stopped` means that a stopped member's own file was read. `facts.held` means that quota protection is
+`facts.is_stopped_members_file` means that a stopped member's own file was read. `facts.protection_is_on_hold` means that quota protection is
 *on hold*: it leaves NOSPACE armed, because the members have no room for more raft log.
 """
 
@@ -28,9 +28,9 @@ from dataclasses import replace
 from etcdmaint.diagnosis.analysis import snapshots, volume
 from etcdmaint.diagnosis.analysis.quotas import comparable_quota
 from etcdmaint.diagnosis.analysis.space_analysis import SURPLUS, SpaceAnalysis
-from etcdmaint.diagnosis.analysis.time_left import BY_OPERATOR
-from etcdmaint.diagnosis.facts import Facts, Finding, Role, State, Step
-from etcdmaint.diagnosis.model.pace import FAR_SECONDS, HOUR, rough_deadline
+from etcdmaint.diagnosis.analysis.time_left import BASIS_OPERATOR_FORECAST
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
+from etcdmaint.diagnosis.model.pace import FORECAST_HORIZON_SECONDS, HOUR, rough_deadline
 from etcdmaint.diagnosis.planning import host_steps, reclaim, space_steps
 from etcdmaint.diagnosis.planning.causes import cause_of
 from etcdmaint.diagnosis.planning.rescue_steps import rescue_steps
@@ -44,7 +44,7 @@ _ON_HOLD = (
 )
 
 
-def full(facts: Facts) -> Iterator[Finding]:
+def space_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Yield the findings on space, if NOSPACE is armed, or a file is near or grows towards its limit.
 
     The limit is the quota, or the end of the volume.
@@ -56,14 +56,14 @@ def full(facts: Facts) -> Iterator[Finding]:
     by_snapshot = _snapshot_finding(space)
     yield from snapshots.snapshot_findings(facts, excluded=member if by_snapshot else None)
     at_rest = not space.is_nearly_full and space.seconds_left == math.inf and not facts.alarms
-    if at_rest and (crowded := volume.taken_by_others(facts)):
+    if at_rest and (crowded := volume.other_files_finding(facts)):
         yield crowded
     elif (
         finding := by_snapshot
         or writers.absorbed_history_finding(facts, member)
         or _contents_finding(space)
     ):
-        yield volume.with_room_first(facts, replace(finding, of_space=True))
+        yield volume.add_steps_to_free_volumes(facts, replace(finding, is_about_space=True))
 
 
 def _describe_sizes(space: SpaceAnalysis) -> str:
@@ -76,17 +76,17 @@ def _describe_sizes(space: SpaceAnalysis) -> str:
 def _refuses_writes(space: SpaceAnalysis) -> str:
     """Return the summary under NOSPACE. It says "full" only if that is known: an alarm can be outdated."""
     facts = space.facts
-    is_full = not space.all_have_room and all(each.quota for each in facts.measured)
-    why = facts.armed(AlarmKind.NOSPACE)
-    if facts.is_stopped and AlarmKind.NOSPACE not in space.member.alarms:
+    is_full = not space.all_have_room and all(each.quota for each in facts.members_with_sizes)
+    why = facts.describe_alarm(AlarmKind.NOSPACE)
+    if facts.is_stopped_members_file and AlarmKind.NOSPACE not in space.member.alarms:
         why = "its file is at its quota, where a write arms NOSPACE"
     refuses = f"etcd {'is full, and ' * is_full}takes no writes: {why}."
-    if facts.is_stopped and facts.file and len(facts.file.members) > 1:
+    if facts.is_stopped_members_file and facts.file and len(facts.file.members) > 1:
         # The other members may have been healed since.
         refuses = f"According to this member's file, {refuses}"
     if installer := host_steps.exiting_server(space):
         refuses += f" {installer.name} does not start on a full etcd."
-    return f"{refuses} {_describe_sizes(space)}{_ON_HOLD * facts.held}"
+    return f"{refuses} {_describe_sizes(space)}{_ON_HOLD * facts.protection_is_on_hold}"
 
 
 def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
@@ -96,13 +96,19 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
     """
     facts = space.facts
     member = space.member
-    parts = space.parts
-    limit = NEARLY_FULL_SHARE * (comparable_quota(member.quota) or space.armed * space.size)
+    parts = space.bytes_by_part
+    limit = NEARLY_FULL_SHARE * (
+        comparable_quota(member.quota) or space.nospace_armed * space.db_size
+    )
     in_use = member.db_size_in_use or 0
     # The bytes in use that another member does not need for the same data.
     surplus = parts.get(SURPLUS, 0)
     # Without a second member to compare with, pinned pages look like any others that no key explains.
-    alone = len(facts.measured) == 1 and facts.old is not None and 4 * parts[UNEXPLAINED] > in_use
+    alone = (
+        len(facts.members_with_sizes) == 1
+        and facts.history_bytes is not None
+        and 4 * parts[UNEXPLAINED] > in_use
+    )
     pinned_bytes = parts[UNEXPLAINED] if alone else surplus
     if (
         member not in snapshots.members_with_snapshot(facts)
@@ -111,42 +117,47 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
         return None
     steps = snapshots.steps_to_end_snapshot(facts, member)
     cause = f"{'' if surplus else 'probably that '}{snapshots.describe_snapshot(facts, member)}."
-    if space.armed:
-        stop = space_steps.stop_before_rescue(facts, facts.rewritten if facts.held else ())
+    if space.nospace_armed:
+        stop = space_steps.stop_before_rescue(
+            facts, facts.most_history_groups if facts.protection_is_on_hold else ()
+        )
         steps = (*steps, *stop, *rescue_steps(facts, None))
-        return Finding(State.READ_ONLY, _refuses_writes(space), cause, steps=steps)
+        return Finding(FindingLevel.READ_ONLY, _refuses_writes(space), cause, steps=steps)
     # The end of the snapshot frees its pages, and makes no more room than that for new keys.
     if (
-        space.is_flooded
-        and facts.pace
-        and facts.pace.live_rate * HOUR > facts.pace.room + pinned_bytes
+        space.writers_must_stop
+        and facts.growth_rates
+        and facts.growth_rates.live_bytes_per_second * HOUR
+        > facts.growth_rates.bytes_until_full + pinned_bytes
     ):
-        steps += tuple(space_steps.stop_now(facts, Role.CURE))
+        steps += tuple(space_steps.stop_and_brake_steps(facts, StepPurpose.CURE))
     summary = (
         f"etcd is nearly full. {_describe_sizes(space)}{snapshots.describe_growth(facts, member)}"
     )
-    return Finding(State.AT_RISK, summary, cause, steps=steps)
+    return Finding(FindingLevel.AT_RISK, summary, cause, steps=steps)
 
 
 def _contents_finding(space: SpaceAnalysis) -> Finding | None:
     """Return the finding that blames the file's contents or the writers; None if there is no risk."""
-    if space.armed:
-        state = State.READ_ONLY
+    if space.nospace_armed:
+        state = FindingLevel.READ_ONLY
         summary = _refuses_writes(space)
     elif summary := _near_a_limit(space):
-        state = State.AT_RISK
+        state = FindingLevel.AT_RISK
     elif growing := _growing(space):
         state, summary = growing
     else:
         return None
     cause = cause_of(space)
     # A `profile` names the installer of this host, such as kubeadm or k3s, so the steps can be specific.
-    if space.armed and space.facts.is_stopped and space.facts.profile:
-        steps = host_steps.while_down(space)
-    elif space.armed:
-        steps = space_steps.while_full(space, cause)
+    if space.nospace_armed and space.facts.is_stopped_members_file and space.facts.profile:
+        steps = host_steps.steps_for_stopped_member(space)
+    elif space.nospace_armed:
+        steps = space_steps.steps_under_nospace(space, cause)
     else:
-        steps = space_steps.while_writable(space, cause, is_urgent=state is State.AT_RISK)
+        steps = space_steps.steps_while_writable(
+            space, cause, is_urgent=state is FindingLevel.AT_RISK
+        )
     return Finding(state, summary, cause.text, cause.evidence, steps)
 
 
@@ -163,64 +174,73 @@ def _near_a_limit(space: SpaceAnalysis) -> str:
         + (f" It is {deadline}." if deadline else "")
         + _describe_history(space)
     )
-    if volume.nearly_full(facts):
+    if volume.nearly_full_volumes(facts):
         return f"a volume is nearly full. {figures}"
-    if facts.pace and space.seconds_left == math.inf:
-        may_grow = snapshots.members_with_snapshot(facts) or facts.flood_reported
+    if facts.growth_rates and space.seconds_left == math.inf:
+        may_grow = snapshots.members_with_snapshot(facts) or facts.only_operator_sees_flood
         calm = "" if may_grow else " The present writes do not fill it."
-        figures += facts.file_growth() or calm
+        figures += facts.describe_file_growth() or calm
     return f"etcd is nearly full. {figures}" if space.is_nearly_full else ""
 
 
-def _growing(space: SpaceAnalysis) -> tuple[State, str] | None:
+def _growing(space: SpaceAnalysis) -> tuple[FindingLevel, str] | None:
     """Return the state and the summary of a file that has room, and may lose it; None if nothing shows that."""
     facts = space.facts
     figures = _describe_sizes(space) + _describe_history(space)
-    if facts.flood_reported:
-        return State.AT_RISK, f"the operator sees live data fill etcd. {figures}"
+    if facts.only_operator_sees_flood:
+        return FindingLevel.AT_RISK, f"the operator sees live data fill etcd. {figures}"
     if deadline := _describe_deadline(facts):
         is_far = (
-            space.seconds_left > FAR_SECONDS
-            and facts.full_by != BY_OPERATOR
-            and not space.history_fills
+            space.seconds_left > FORECAST_HORIZON_SECONDS
+            and facts.forecast_basis != BASIS_OPERATOR_FORECAST
+            and not space.history_is_filling_etcd
         )
-        if is_far or space.has_just_begun:
-            return State.BUSY, f"etcd grows, and has room. It is {deadline}. {figures}"
-        return State.AT_RISK, f"etcd is {deadline}. {figures}"
+        if is_far or space.growth_has_just_begun:
+            return FindingLevel.BUSY, f"etcd grows, and has room. It is {deadline}. {figures}"
+        return FindingLevel.AT_RISK, f"etcd is {deadline}. {figures}"
     if space.seconds_left < math.inf:
-        state = State.BUSY if space.has_just_begun else State.AT_RISK
+        state = FindingLevel.BUSY if space.growth_has_just_begun else FindingLevel.AT_RISK
         return (
             state,
             f"history may fill etcd. {figures} A few seconds do not show how much is kept.",
         )
     # History probably takes over a quarter of the quota. It is certain if the counted part (OLD) does.
-    if facts.never_compacted and 0 < (space.member.quota or 0) < 4 * space.history:
-        fills = "fills" if (space.member.quota or 0) < 4 * space.parts[OLD] else "probably fills"
+    if (
+        facts.revisions_if_never_compacted
+        and 0 < (space.member.quota or 0) < 4 * space.history_bytes
+    ):
+        fills = (
+            "fills"
+            if (space.member.quota or 0) < 4 * space.bytes_by_part[OLD]
+            else "probably fills"
+        )
         return (
-            State.AT_RISK,
+            FindingLevel.AT_RISK,
             f"this etcd has never been compacted, and its history {fills} it. {figures}",
         )
     return None
 
 
-def _describe_deadline(facts: Facts) -> str:
-    if facts.full_in is None:
+def _describe_deadline(facts: DiagnosisFacts) -> str:
+    if facts.seconds_until_full is None:
         return ""
-    return f"full in about {rough_deadline(facts.full_in)}, {facts.full_by}"
+    return f"full in about {rough_deadline(facts.seconds_until_full)}, {facts.forecast_basis}"
 
 
 def _describe_history(space: SpaceAnalysis) -> str:
-    pace = space.facts.pace
+    pace = space.facts.growth_rates
     return (
-        f" {pace.seen}" if pace and pace.history_rate >= 1 and space.seconds_left < math.inf else ""
+        f" {pace.description}"
+        if pace and pace.history_bytes_per_second >= 1 and space.seconds_left < math.inf
+        else ""
     )
 
 
-def compact_now(facts: Facts) -> Step:
+def compact_now(facts: DiagnosisFacts) -> AdviceStep:
     """Return the step that compacts once, or that waits while a snapshot is read."""
     return reclaim.compact_once_step(facts)
 
 
-def lasting_compaction(facts: Facts) -> Step:
+def lasting_compaction(facts: DiagnosisFacts) -> AdviceStep:
     """Return the step that has history compacted regularly."""
     return cures.regular_compaction_step(facts)

@@ -4,12 +4,12 @@ A *brake* makes the API server deny new objects for a while, by resource, namesp
 needs etcdmaint's admission policy in the cluster. `measuring/examination.py` looks for that policy, and the
 modules of `planning/` add the steps. The `cause` is the group of objects that grows.
 
-`facts.brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
+`facts.has_brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
 that `lacks_user` would be too wide without the writer's user name, so its command has the placeholder USER.
 `scope.with_user_placeholder` puts that in. `scope.is_exempt` means that the policy never denies this resource or namespace.
 
-`route.for_objects` words a command for the Kubernetes cluster that stores its objects in this etcd.
-`route.identity` says whether the user's kubeconfig leads there. A step gets it as `through`, for a warning.
+`command_builder.command_for_stored_cluster` words a command for the Kubernetes cluster that stores its objects in this etcd.
+`command_builder.identity` says whether the user's kubeconfig leads there. A step gets it as `kubeconfig_identity`, for a warning.
 """
 
 from __future__ import annotations
@@ -21,11 +21,15 @@ from typing import TYPE_CHECKING
 from etcdmaint.api.brake import BRAKE_POLICY_NAME, INSTALL_POLICY_COMMAND, BrakeScope
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.analysis.space_analysis import reported_flood
-from etcdmaint.diagnosis.facts import Evidence, Facts, Role, Step
-from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
-from etcdmaint.diagnosis.model.effects import Effect
-from etcdmaint.diagnosis.remedies.submitters import are_runs_added, many_runs_of, runaways_of
-from etcdmaint.diagnosis.remedies.writers import acts_for_others
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, ObjectGroup, StepPurpose
+from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
+from etcdmaint.diagnosis.model.effects import StepEffect
+from etcdmaint.diagnosis.remedies.submitters import (
+    are_runs_added,
+    runaways_of,
+    runs_to_blame_on_submitter,
+)
+from etcdmaint.diagnosis.remedies.writers import is_kubernetes_controller
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
@@ -43,89 +47,102 @@ async def has_brake_policy(member: MemberClient, keyspace: Keyspace) -> bool:
     )
 
 
-def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
+def brake_steps(facts: DiagnosisFacts, cause: ObjectGroup) -> Iterator[AdviceStep]:
     """Advise a brake on the cause while etcd takes writes, or say why none would help."""
     if (scope := _scope_of(facts, cause)) is None:
         return
-    is_written = any(each.resource == cause.resource for each in facts.growing[:1])
+    is_written = any(each.resource == cause.resource for each in facts.most_written_groups[:1])
     # The writes mostly replace values, and are not those of newly submitted workflow runs.
-    if facts.rewriting and is_written and not are_runs_added(facts, cause):
-        yield Step(
+    if facts.writes_are_mostly_updates and is_written and not are_runs_added(facts, cause):
+        yield AdviceStep(
             f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects.",
-            role=Role.DETAIL,
+            role=StepPurpose.DETAIL,
         )
         return
-    route = facts.route
-    if not facts.brake_policy:
-        yield Step(
+    route = facts.command_builder
+    if not facts.has_brake_policy:
+        yield AdviceStep(
             "If you cannot stop the writer, install the admission policy for brakes:",
-            route.for_objects(*INSTALL_POLICY_COMMAND.split()),
-            role=Role.ALTERNATIVE,
-            through=route.identity,
+            route.command_for_stored_cluster(*INSTALL_POLICY_COMMAND.split()),
+            role=StepPurpose.ALTERNATIVE,
+            kubeconfig_identity=route.identity,
         )
-    lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
+    lead = "If you cannot stop the writer, deny" if facts.has_brake_policy else "Then deny"
     objects = _describe_denied(cause, scope)
     text = f"{lead} {objects} for an hour.{_REPLACE_USER if scope.lacks_user else ''} Nothing is deleted:"
     # With a `call`, `diagnose` runs the command's checks in advance, and warns if it would refuse to begin.
     # That is possible only if the policy is installed.
-    call = AdvisedCall(Verb.BRAKE, brake=scope) if facts.brake_policy else None
-    role = Role.ALTERNATIVE if call else Role.SEQUEL
-    command = route.for_objects(
+    call = AdvisedCall(AdvisedCommand.BRAKE, brake=scope) if facts.has_brake_policy else None
+    role = StepPurpose.ALTERNATIVE if call else StepPurpose.SEQUEL
+    command = route.command_for_stored_cluster(
         "etcdmaint", "brake", scope.resource, *scope.with_user_placeholder.flags()
     )
-    yield Step(text, command, call, role=role, effect=Effect.STOPS_WRITER, through=route.identity)
+    yield AdviceStep(
+        text,
+        command,
+        call,
+        role=role,
+        effect=StepEffect.STOPS_WRITER,
+        kubeconfig_identity=route.identity,
+    )
 
 
-def _describe_denied(cause: Evidence, scope: BrakeScope) -> str:
+def _describe_denied(cause: ObjectGroup, scope: BrakeScope) -> str:
     if _run_scope(cause):
         whose = f" that {scope.manager} creates" if scope.manager else ""
         return f"all new {scope.resource}{whose}{' in that namespace' if scope.namespace else ''}"
-    if acts_for_others(cause):
+    if is_kubernetes_controller(cause):
         return f"all new {scope.resource} that {cause.writer} creates in that namespace"
     return "its new objects"
 
 
-def _run_scope(cause: Evidence) -> BrakeScope | None:
+def _run_scope(cause: ObjectGroup) -> BrakeScope | None:
     """Return the scope that denies new workflow runs, if many of those are the cause; else None.
 
     A brake matches the manager that creates a run, and not the controller that writes it later.
     """
-    if (runs := many_runs_of(cause)) and (submitter := runs.submitter).resource:
+    if (runs := runs_to_blame_on_submitter(cause)) and (submitter := runs.submitter).resource:
         return BrakeScope.for_writer(submitter.resource, cause.namespace, submitter.manager)
     return None
 
 
-def brake_in_rescue(facts: Facts, cause: Evidence, *, rescue: AdvisedCall) -> Iterator[Step]:
+def rescue_with_brake_steps(
+    facts: DiagnosisFacts, cause: ObjectGroup, *, rescue: AdvisedCall
+) -> Iterator[AdviceStep]:
     """Yield the step for a rescue with a brake, if the policy is there: NOSPACE prevents its installation."""
     cause = reported_flood(facts) or cause  # The largest group may be a bystander.
-    # `reaches_both`: one command can reach etcd, and also the API server that sets the brake.
-    if facts.brake_policy and facts.route.reaches_both and (scope := _scope_of(facts, cause)):
+    # `reaches_etcd_and_api_server`: one command can reach etcd, and also the API server that sets the brake.
+    if (
+        facts.has_brake_policy
+        and facts.command_builder.reaches_etcd_and_api_server
+        and (scope := _scope_of(facts, cause))
+    ):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
         call = replace(rescue, brake=scope)
         command = facts.command(call.verb, *call.run_flags)
-        yield Step(
+        yield AdviceStep(
             (text + _REPLACE_USER if scope.lacks_user else text)[:-1] + ":",
             command,
             call,
-            role=Role.FOLLOW_UP,
+            role=StepPurpose.FOLLOW_UP,
             effect=call.effect,
         )
 
 
-def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
+def _scope_of(facts: DiagnosisFacts, cause: ObjectGroup) -> BrakeScope | None:
     """Return the scope of a brake on the cause; None if no brake can or should be set.
 
     The cause must be Kubernetes objects of this cluster, and have over half of what was counted.
     """
-    # `subtrees` are another application's keys. A "/" follows the prefix of another cluster in this etcd.
+    # `non_kubernetes_prefixes` are another application's keys. A "/" follows the prefix of another cluster in this etcd.
     # "(" begins a label such as "(others)". A name that begins with "-" would be a flag in the command.
     is_object = not (
-        cause.resource in facts.subtrees
+        cause.resource in facts.non_kubernetes_prefixes
         or "/" in cause.resource
         or cause.resource.startswith(("(", "-"))
     )
     # `runaways_of`: a few existing workflow runs are the cause, which a brake on new runs does not stop.
-    if facts.brake_policy is None or not is_object or cause.percent <= 50 or runaways_of(cause):
+    if facts.has_brake_policy is None or not is_object or cause.percent <= 50 or runaways_of(cause):
         return None
     if cause.has_many_writers:  # A brake on all of them could stop the nodes.
         return None
@@ -133,5 +150,5 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
         cause.resource, cause.namespace, cause.writer
     )
     # On a part of Kubernetes, a wider brake would deny the objects of every workload.
-    is_wide = acts_for_others(cause) and (scope.lacks_user or not scope.namespace)
+    is_wide = is_kubernetes_controller(cause) and (scope.lacks_user or not scope.namespace)
     return None if scope.is_exempt or is_wide else scope

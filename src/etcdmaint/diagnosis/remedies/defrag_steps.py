@@ -1,11 +1,11 @@
 """Builds the steps that advise a defragmentation, with the flags that this etcd needs. Pure.
 
 `defrag` normally transfers leadership before it defragments the leader. A new leader gives every lease its
-whole time again, so keys that would have expired, such as Events, pile up. `sparing_leases` changes the advice
+whole time again, so keys that would have expired, such as Events, pile up. `adapt_to_leader_transfer` changes the advice
 where the quota has no room for that.
 
 A `DefragRule` selects the members to defragment, by their sizes or names. The *due* members are those that should
-shrink. `facts.pace` has the growth rates, and `kept`, the seconds of old revisions (*history*) that etcd keeps.
+shrink. `facts.growth_rates` has the growth rates, and `retention`, the seconds of old revisions (*history*) that etcd keeps.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from etcdmaint.defrag.checks.result import RunCheckResult, Verdict
 from etcdmaint.defrag.cluster.inputs import QuotaCheckInputs, TransferInputs
 from etcdmaint.defrag.rule import DefragRule, MemberSizes, effective_quota, evaluate
 from etcdmaint.diagnosis.analysis.block_time import blocked_seconds
-from etcdmaint.diagnosis.facts import Facts, Role, Step
-from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, StepPurpose
+from etcdmaint.diagnosis.model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, AdvisedCommand
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.types import AlarmKind
@@ -29,17 +29,23 @@ from etcdmaint.health.versions import refused_releases
 
 
 def advised_run(
-    facts: Facts, verb: Verb, rule: DefragRule | None = None, *, accept_down: bool = True
+    facts: DiagnosisFacts,
+    verb: AdvisedCommand,
+    rule: DefragRule | None = None,
+    *,
+    accept_down: bool = True,
 ) -> AdvisedCall:
     """Return a call of `defrag` or `rescue` that accepts the members' releases, even unsafe ones.
 
     With `accept_down`, it also goes on without the members that are down.
     """
     releases = refused_releases(each.version for each in facts.members if each.version)
-    return AdvisedCall(verb, rule, facts.down if accept_down else (), ",".join(releases))
+    return AdvisedCall(
+        verb, rule, facts.members_accepted_as_down if accept_down else (), ",".join(releases)
+    )
 
 
-def due_rule(due: Collection[MemberReport], freed: int = 0) -> DefragRule | None:
+def narrowest_rule_selecting(due: Collection[MemberReport], freed: int = 0) -> DefragRule | None:
     """Return the narrowest rule that selects all `due` members, after a compaction has `freed` so many bytes.
 
     None stands for the default rule of `defrag`.
@@ -59,25 +65,25 @@ def due_rule(due: Collection[MemberReport], freed: int = 0) -> DefragRule | None
     return DefragRule(all=True)
 
 
-def learners_of(facts: Facts) -> list[MemberReport]:
+def learners_of(facts: DiagnosisFacts) -> list[MemberReport]:
     """Return the learners that have reported their sizes."""
-    return [each for each in facts.measured if each.role == "learner"]
+    return [each for each in facts.members_with_sizes if each.role == "learner"]
 
 
-def shrink_learners(
-    facts: Facts, learners: list[MemberReport], role: Role = Role.CURE
-) -> Iterator[Step]:
+def shrink_learner_steps(
+    facts: DiagnosisFacts, learners: list[MemberReport], role: StepPurpose = StepPurpose.CURE
+) -> Iterator[AdviceStep]:
     """Yield the steps that shrink the files of these learners: offline, or after a promotion.
 
     A learner refuses a defragmentation, but can be stopped at no cost to the majority.
     """
     for name in (each.name for each in learners):
-        yield Step(
+        yield AdviceStep(
             f"{name} is a learner, which etcd does not defragment. Stop it, run "
             f"`{offline_commands.DEFRAGMENT}` as root on its host, and start it again. The majority does "
             "not depend on it.",
             role=role,
-            effect=Effect.SHRINKS_LEARNER,
+            effect=StepEffect.SHRINKS_LEARNER,
         )
         if AlarmKind.NOSPACE not in facts.alarms:
             how = "is to vote, promote it"
@@ -87,18 +93,18 @@ def shrink_learners(
                 f"Or, if {name} {how}. Only after that:",
                 advised_run(
                     facts,
-                    Verb.DEFRAG,
+                    AdvisedCommand.DEFRAG,
                     DefragRule(all=True, members=frozenset([name])),
                     accept_down=False,
                 ),
-                Role.ALTERNATIVE,
+                StepPurpose.ALTERNATIVE,
             )
-            yield replace(other, effect=Effect.SHRINKS_LEARNER)
+            yield replace(other, effect=StepEffect.SHRINKS_LEARNER)
 
 
-def sparing_leases(
-    facts: Facts, step: Step, due: Collection[MemberReport], freed: int = 0
-) -> list[Step]:
+def adapt_to_leader_transfer(
+    facts: DiagnosisFacts, step: AdviceStep, due: Collection[MemberReport], freed: int = 0
+) -> list[AdviceStep]:
     """Return the `step` that defragments the `due` members, adapted if a leadership transfer has no room.
 
     It then gets a warning, keeps the leader in office, or leaves the leader out. The steps before it have
@@ -114,53 +120,60 @@ def sparing_leases(
         return [step]
     if decision.move_leader:
         return [
-            Step(
-                f"The file of {leader.name} cannot wait, but {decision.message}.", role=Role.WARNING
+            AdviceStep(
+                f"The file of {leader.name} cannot wait, but {decision.message}.",
+                role=StepPurpose.WARNING,
             ),
             step,
         ]
     if decision.verdict is Verdict.GO:
-        why = Step(f"With the next command, {decision.message}.", role=Role.WARNING)
+        why = AdviceStep(f"With the next command, {decision.message}.", role=StepPurpose.WARNING)
         return [why, _with_call(facts, step, replace(step.call, leader_may_stay=True))]
     followers = frozenset(each.name for each in due if each.role == "follower")
-    why = Step(
+    why = AdviceStep(
         f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "
         "place can lose the short leases that clients keep alive. Raise the quota to make room for a transfer.",
-        role=Role.WARNING if followers else step.role,
+        role=StepPurpose.WARNING if followers else step.role,
     )
     call = replace(step.call, rule=DefragRule(all=True, members=followers))
     return [why, _with_call(facts, step, call)] if followers else [why]
 
 
-def leader_has_room(facts: Facts) -> bool:
+def leader_has_room(facts: DiagnosisFacts) -> bool:
     """Whether the leader can be defragmented as it is, without expiring keys piling up."""
-    leader = next((each for each in facts.measured if each.role == "leader"), None)
+    leader = next((each for each in facts.members_with_sizes if each.role == "leader"), None)
     if leader is None or len(facts.voters) == 1:
         return True
     decision = _transfer_decision(facts, leader, 0)
     return not decision.reason or (decision.verdict is Verdict.GO and not decision.move_leader)
 
 
-def _with_call(facts: Facts, step: Step, call: AdvisedCall) -> Step:
+def _with_call(facts: DiagnosisFacts, step: AdviceStep, call: AdvisedCall) -> AdviceStep:
     return replace(step, command=facts.command(call.verb, *call.run_flags), call=call)
 
 
-def _transfer_decision(facts: Facts, leader: MemberReport, freed: int) -> RunCheckResult:
+def _transfer_decision(facts: DiagnosisFacts, leader: MemberReport, freed: int) -> RunCheckResult:
     """Return what `defrag`'s own check would decide about the leader, once so many bytes are `freed`."""
     file = leader.db_size or 0
     in_use = max(0, (leader.db_size_in_use or 0) - freed)
     sizes = MemberSizes(file, in_use, effective_quota(leader.quota or 0))
-    # `Pace.room` leaves out the free pages if the writes cannot use them.
-    is_fragmented = facts.pace and facts.pace.room <= (sizes.quota or 0) - file and not freed
+    # `Pace.bytes_until_full` leaves out the free pages if the writes cannot use them.
+    is_fragmented = (
+        facts.growth_rates
+        and facts.growth_rates.bytes_until_full <= (sizes.quota or 0) - file
+        and not freed
+    )
     coming_history = 0.0
-    if (pace := facts.pace) and pace.kept.regular:
+    if (pace := facts.growth_rates) and pace.retention.is_regular:
         # With regular compactions, history still grows by this much until its peak.
-        coming_history = max(0, pace.history_rate * pace.kept.least - pace.history + freed)
+        coming_history = max(
+            0, pace.history_bytes_per_second * pace.retention.least - pace.history_bytes + freed
+        )
     transfer = TransferInputs(
         # A person does not repeat a transfer as a schedule does.
         leases=facts.lease_sample and replace(facts.lease_sample, seconds_since_transfer=None),
-        seconds_until_file_full=facts.full_in
-        if is_fragmented and facts.full_in is not None
+        seconds_until_file_full=facts.seconds_until_full
+        if is_fragmented and facts.seconds_until_full is not None
         else math.inf,
         may_stay=True,
         bytes_until_next_compaction=coming_history,

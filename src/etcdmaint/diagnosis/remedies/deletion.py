@@ -1,14 +1,14 @@
 """Advises how to make room for too much live data: by a deletion, or by a larger quota. Pure.
 
-`planning/causes.py` calls `room_for_live_data`. A *group* is an `Evidence`: objects of one resource that take
+`planning/causes.py` calls `steps_against_excess_live_data`. A *group* is an `ObjectGroup`: objects of one resource that take
 much space. Objects are *disposable* if deleting them is known to set nothing off. This file decides what comes
 first, and what a full etcd refuses. `purge_steps.py` words the deletion itself.
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
 
-A group's `kin` is the subgroup with most of its bytes. Its objects may share an `owner`, or the `finished_phases` in
+A group's `subgroup` is the subgroup with most of its bytes. Its objects may share an `owner`, or the `finished_phases` in
 which they have finished. `facts.undeletable` is set if the largest group waits for a finalizer, or has lost its
-CustomResourceDefinition. `facts.is_stopped` means that a stopped member's file was read.
+CustomResourceDefinition. `facts.is_stopped_members_file` means that a stopped member's file was read.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis.analysis.groups import groups_of, plural_of
-from etcdmaint.diagnosis.facts import Evidence, Facts, Role, Step
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.analysis.groups import groups_to_purge, plural_of
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, ObjectGroup, StepPurpose
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.remedies import cures
 from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps, is_disposable, prefix_in_etcd
 from etcdmaint.diagnosis.remedies.submitters import pruning_advice
@@ -35,15 +35,15 @@ _WRITTEN_FIRST = (
     "persistentvolumeclaims",
     "customresourcedefinitions.apiextensions.k8s.io",
 )
-_HISTORY_MAX = Step(
+_HISTORY_MAX = AdviceStep(
     "Keep fewer revisions of each Helm release: give `helm upgrade` a low --history-max, or set that in the "
     "tool that runs Helm. 0 means no limit.",
-    role=Role.PREVENTION,
+    role=StepPurpose.PREVENTION,
 )
-_EVENT_TTL = Step(
+_EVENT_TTL = AdviceStep(
     "New Events fill etcd again. Give each kube-apiserver a shorter --event-ttl (1h by default), or keep "
     "Events in an etcd of their own with --etcd-servers-overrides.",
-    role=Role.PREVENTION,
+    role=StepPurpose.PREVENTION,
 )
 _FINISHED_GO = {
     "pods": "Have finished Pods deleted sooner: lower kube-controller-manager's "
@@ -58,17 +58,17 @@ _ORDERS = "orders.acme.cert-manager.io"
 _NO_FINALIZERS = '{"metadata":{"finalizers":null}}'
 
 
-def why_nospace_blocks_deletion(facts: Facts, group: Evidence) -> str:
+def why_nospace_blocks_deletion(facts: DiagnosisFacts, group: ObjectGroup) -> str:
     """Say why none of these objects can be deleted until NOSPACE is disarmed; "" if they can."""
-    # `subtrees` are another application's keys, and no objects of Kubernetes.
-    if AlarmKind.NOSPACE not in facts.alarms or group.resource in facts.subtrees:
+    # `non_kubernetes_prefixes` are another application's keys, and no objects of Kubernetes.
+    if AlarmKind.NOSPACE not in facts.alarms or group.resource in facts.non_kubernetes_prefixes:
         return ""
     for version in sorted({each.version for each in facts.members if each.version}):
         if (release := parse_version(version)) and (
             release < (3, 4, 20) or (3, 5, 0) <= release < (3, 5, 7)
         ):
             return f"etcd {version} refuses to delete objects under NOSPACE."
-    first = groups_of(facts, group)[0]
+    first = groups_to_purge(facts, group)[0]
     # With a `prefix_in_etcd`, the purge deletes them in etcd itself, which writes nothing first.
     if plural_of(first) not in _WRITTEN_FIRST or prefix_in_etcd(facts, group):
         return ""
@@ -87,7 +87,9 @@ def why_undeletable(undeletable: Undeletable) -> str:
     )
 
 
-def room_for_live_data(facts: Facts, excess: Evidence, role: Role, needed: float) -> list[Step]:
+def steps_against_excess_live_data(
+    facts: DiagnosisFacts, excess: ObjectGroup, role: StepPurpose, needed: float
+) -> list[AdviceStep]:
     """Return the steps for the group `excess`: a larger quota, a deletion, and what prevents a repeat.
 
     The first step has the `role`. A purge comes first only if the `needed` bytes are disposable.
@@ -95,23 +97,29 @@ def room_for_live_data(facts: Facts, excess: Evidence, role: Role, needed: float
     armed = AlarmKind.NOSPACE in facts.alarms
     undeletable = facts.undeletable
     prevention = certificate_request_limit_steps(facts, excess) or _lasting(excess)
-    if (why := why_nospace_blocks_deletion(facts, excess)) or (armed and facts.is_stopped):
-        when = "To keep all data" if facts.is_stopped else f"{why} To make room for that"
+    if (why := why_nospace_blocks_deletion(facts, excess)) or (
+        armed and facts.is_stopped_members_file
+    ):
+        when = (
+            "To keep all data" if facts.is_stopped_members_file else f"{why} To make room for that"
+        )
         later = (
-            _release(facts, excess, undeletable, Role.FOLLOW_UP)
+            _release(facts, excess, undeletable, StepPurpose.FOLLOW_UP)
             if undeletable
             else _after_rescue(facts, excess, needed)
         )
         return [cures.raise_quota_step(facts, when, role), *later, *prevention]
     if undeletable and not armed:
-        raise_quota = cures.raise_quota_step(facts, "To gain time", Role.ALTERNATIVE)
+        raise_quota = cures.raise_quota_step(facts, "To gain time", StepPurpose.ALTERNATIVE)
         harmless, *lossy = _release(facts, excess, undeletable, role)
         return [harmless, raise_quota, *lossy]
-    other = Role.ALTERNATIVE
+    other = StepPurpose.ALTERNATIVE
     # To delete an object with a finalizer is a write at first, which NOSPACE refuses.
     must_wait = armed and excess.may_have_finalizers and plural_of(excess) != "events"
     # Without its old revisions, a Helm release cannot be rolled back. So a larger quota comes first.
-    if is_disposable(facts, excess, needed) and not (undeletable or must_wait or excess.is_of_helm):
+    if is_disposable(facts, excess, needed) and not (
+        undeletable or must_wait or excess.are_helm_release_secrets
+    ):
         steps = deletion_steps(facts, excess, role, needed)
         return [*steps, cures.raise_quota_step(facts, "To keep all data", other), *prevention]
     deletion = (
@@ -122,7 +130,9 @@ def room_for_live_data(facts: Facts, excess: Evidence, role: Role, needed: float
     return [cures.raise_quota_step(facts, "To keep all data", role), *deletion, *prevention]
 
 
-def _release(facts: Facts, group: Evidence, undeletable: Undeletable, role: Role) -> Iterator[Step]:
+def _release(
+    facts: DiagnosisFacts, group: ObjectGroup, undeletable: Undeletable, role: StepPurpose
+) -> Iterator[AdviceStep]:
     """Yield the steps that remove objects which a plain deletion through the API server would leave.
 
     Either their CustomResourceDefinition is gone (they are *orphaned*), or they wait for a finalizer.
@@ -131,66 +141,66 @@ def _release(facts: Facts, group: Evidence, undeletable: Undeletable, role: Role
     if undeletable.orphaned:
         # A full etcd cannot store the definition.
         if AlarmKind.NOSPACE not in facts.alarms:
-            yield Step(
+            yield AdviceStep(
                 f"Install the CustomResourceDefinition {resource} again. The objects are then served, and you "
                 "can delete those that are not needed. `diagnose` then says how.",
                 role=role,
-                effect=Effect.DELETES,
-                gain=group.bytes,
+                effect=StepEffect.DELETES,
+                expected_bytes_gained=group.bytes,
             )
-            role = Role.ALTERNATIVE
-        yield Step(
+            role = StepPurpose.ALTERNATIVE
+        yield AdviceStep(
             f"If no {resource} are needed in any namespace, save a snapshot with "
-            f"`{facts.route.etcdctl('snapshot', 'save', 'FILE')}`. Then delete all their keys with "
-            f"`{facts.route.etcdctl('del', '--prefix', undeletable.prefix)}`.",
+            f"`{facts.command_builder.etcdctl('snapshot', 'save', 'FILE')}`. Then delete all their keys with "
+            f"`{facts.command_builder.etcdctl('del', '--prefix', undeletable.prefix)}`.",
             role=role,
-            effect=Effect.DELETES,
-            gain=group.bytes,
+            effect=StepEffect.DELETES,
+            expected_bytes_gained=group.bytes,
         )
         return
     gain = group.bytes and group.bytes * undeletable.percent // 100
-    yield Step(
+    yield AdviceStep(
         f"Start or repair the controller that removes the finalizer {format_list(undeletable.finalizers)}. "
         f"The deleted {resource} then go, and the others stay.",
         role=role,
-        effect=Effect.DELETES,
-        gain=gain,
+        effect=StepEffect.DELETES,
+        expected_bytes_gained=gain,
     )
     namespace = f"--namespace={group.namespace or 'NAMESPACE'}"
-    route = facts.route.of(group.resource)
-    patch = route.for_objects(
+    route = facts.command_builder.for_resource(group.resource)
+    patch = route.command_for_stored_cluster(
         "kubectl", "patch", resource, "NAME", namespace, "--type=merge", "--patch", _NO_FINALIZERS
     )
-    yield Step(
+    yield AdviceStep(
         f"If that controller is gone for good, patch the {resource} that have a metadata.deletionTimestamp. "
         "This removes all their finalizers, also those of other controllers, and skips each cleanup: "
         f"`{patch}`.",
-        through=route.identity,
-        role=Role.ALTERNATIVE,
-        effect=Effect.DELETES,
-        gain=gain,
+        kubeconfig_identity=route.identity,
+        role=StepPurpose.ALTERNATIVE,
+        effect=StepEffect.DELETES,
+        expected_bytes_gained=gain,
     )
 
 
-def certificate_request_limit_steps(facts: Facts, group: Evidence) -> list[Step]:
+def certificate_request_limit_steps(facts: DiagnosisFacts, group: ObjectGroup) -> list[AdviceStep]:
     """Return the step that limits cert-manager's finished requests, if the group is such, or their Orders."""
     if plural_of(group) not in (_REQUESTS, _ORDERS) or not (
-        group.kin and group.kin.finished_phases
+        group.subgroup and group.subgroup.finished_phases
     ):
         return []
     text = "Give each Certificate a spec.revisionHistoryLimit."
-    # A group's `disposal` is what a sample has shown of its disposable objects, such as their Certificates.
-    judged = (each.disposal for each in (group, *facts.largest) if each.disposal)
+    # A group's `purge_sample` is what a sample has shown of its disposable objects, such as their Certificates.
+    judged = (each.purge_sample for each in (group, *facts.largest_groups) if each.purge_sample)
     if names := next((each.certificates for each in judged if each.certificates), ()):
         text += f" Nearly all old requests are for {format_list(names)}."
     text += " If one is issued again and again, check whether another Certificate has the same secretName."
-    return [Step(text, role=Role.PREVENTION)]
+    return [AdviceStep(text, role=StepPurpose.PREVENTION)]
 
 
-def _lasting(group: Evidence) -> list[Step]:
+def _lasting(group: ObjectGroup) -> list[AdviceStep]:
     """Return the steps that keep such objects from piling up again, if any is known."""
     resource = plural_of(group)
-    kin = group.kin
+    kin = group.subgroup
     # These Pods belong to Jobs, and not to one single Job. So the setting for Jobs is the one that helps.
     if (
         kin
@@ -203,16 +213,22 @@ def _lasting(group: Evidence) -> list[Step]:
     fails = kin and kin.owner and "Failed" in kin.finished_phases
     mend = f"Mend {kin.owner} if its {resource} still fail." if kin and fails else ""
     if setting := pruning_advice(group):
-        return [Step(text, role=Role.PREVENTION) for text in (mend, setting) if text]
+        return [AdviceStep(text, role=StepPurpose.PREVENTION) for text in (mend, setting) if text]
     if kin and kin.finished_phases and (text := _FINISHED_GO.get(resource)):
-        return [Step(f"{mend} {text}".lstrip(), role=Role.PREVENTION)]
-    return [_HISTORY_MAX] if group.is_of_helm else [_EVENT_TTL] if resource == "events" else []
+        return [AdviceStep(f"{mend} {text}".lstrip(), role=StepPurpose.PREVENTION)]
+    return (
+        [_HISTORY_MAX]
+        if group.are_helm_release_secrets
+        else [_EVENT_TTL]
+        if resource == "events"
+        else []
+    )
 
 
-def _after_rescue(facts: Facts, group: Evidence, needed: float) -> list[Step]:
+def _after_rescue(facts: DiagnosisFacts, group: ObjectGroup, needed: float) -> list[AdviceStep]:
     """Return the steps of the deletion, worded for the time after the rescue."""
-    after = facts if facts.is_stopped else replace(facts, alarms=frozenset())
-    steps = deletion_steps(after, group, Role.FOLLOW_UP, needed)
+    after = facts if facts.is_stopped_members_file else replace(facts, alarms=frozenset())
+    steps = deletion_steps(after, group, StepPurpose.FOLLOW_UP, needed)
     return [
         replace(each, text=f"Only after the rescue: {each.text}") for each in steps[:1]
     ] + steps[1:]

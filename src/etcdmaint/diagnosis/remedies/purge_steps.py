@@ -1,15 +1,15 @@
 """Advises `storage purge`: a deletion of what is disposable, or else a dry run for a person to choose. Pure.
 
-`deletion.py` and `planning/host_steps.py` call `deletion_steps`. A *group* is an `Evidence`: objects of one
+`deletion.py` and `planning/host_steps.py` call `deletion_steps`. A *group* is an `ObjectGroup`: objects of one
 resource that take much space. Objects are *disposable* if deleting them is known to set nothing off. A step's
 words and its command both follow from one `Selection`, so they cannot disagree.
 
-A group's `kin` is the subgroup with most of its bytes, such as the objects of one owner. Its `disposal` is what
-a sample has shown: how much is disposable, and the main `objection` against the rest. `table_row` gives the
-group's row in the table of kinds that can be disposable, or None. `groups_of` gives the group itself, or what
+A group's `subgroup` is the subgroup with most of its bytes, such as the objects of one owner. Its `purge_sample` is what
+a sample has shown: how much is disposable, and the main `objection` against the rest. `disposable_kind_of` gives the
+group's row in the table of kinds that can be disposable, or None. `groups_to_purge` gives the group itself, or what
 is purged instead: its owners, or finished Pods and then their owners.
 
-A step's `gain` is the bytes that it is expected to free. One with the role SEQUEL continues the step before it.
+A step's `expected_bytes_gained` is the bytes that it is expected to free. One with the role SEQUEL continues the step before it.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS
 from etcdmaint.compression.resources import INTERNAL_RESOURCES
 from etcdmaint.diagnosis.analysis.groups import (
     disposable_bytes,
+    disposable_kind_of,
     disposable_percent,
     group_bytes,
-    groups_of,
+    groups_to_purge,
     namespace_of,
     plural_of,
     resource_of,
     selection_of,
-    table_row,
 )
-from etcdmaint.diagnosis.facts import Evidence, Facts, Role, Step
-from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, ObjectGroup, StepPurpose
+from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.remedies.purge_time import describe_slow_purge
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.purge.safety.disposable import ObjectionReason
@@ -48,28 +48,30 @@ _FINALIZERS = (
 )
 
 
-def prefix_in_etcd(facts: Facts, group: Evidence) -> str:
+def prefix_in_etcd(facts: DiagnosisFacts, group: ObjectGroup) -> str:
     """Return the group's storage prefix if it is to be deleted in etcd, past the API server; else ""."""
     if not (AlarmKind.NOSPACE in facts.alarms or facts.api_servers_down):
         return ""
     # Only the API server sees to finalizers.
-    groups = groups_of(facts, group)
+    groups = groups_to_purge(facts, group)
     if any(each.may_have_finalizers for each in groups):
         return ""
     # The minimum is "" as soon as one of the groups may not be deleted there.
     return min(facts.deletable_in_etcd.get(each.resource, "") for each in groups)
 
 
-def is_disposable(facts: Facts, group: Evidence, needed: float) -> bool:
+def is_disposable(facts: DiagnosisFacts, group: ObjectGroup, needed: float) -> bool:
     """Return whether the group's disposable objects free the `needed` bytes, or are all of its objects."""
-    groups = groups_of(facts, group)
+    groups = groups_to_purge(facts, group)
     if all(disposable_percent(each) == 100 for each in groups):
         return True
     gain = sum(disposable_bytes(each) or 0 for each in groups)
     return gain > 0 and gain >= needed
 
 
-def deletion_steps(facts: Facts, group: Evidence, role: Role, needed: float) -> list[Step]:
+def deletion_steps(
+    facts: DiagnosisFacts, group: ObjectGroup, role: StepPurpose, needed: float
+) -> list[AdviceStep]:
     """Return the steps that delete the group: one, or two for finished Pods and their owners.
 
     The first step has the gain of all. Nodes are not offered: their Pods would go too.
@@ -77,27 +79,37 @@ def deletion_steps(facts: Facts, group: Evidence, role: Role, needed: float) -> 
     if plural_of(group) == "nodes":
         return []
     is_enough = is_disposable(facts, group, needed)
-    first, *owners = groups_of(facts, group)
+    first, *owners = groups_to_purge(facts, group)
     step = _deletion(facts, first, role, is_enough=is_enough)
-    sequels = [_deletion(facts, each, Role.SEQUEL, is_enough=is_enough) for each in owners]
-    gain = step.gain and sum(each.gain or 0 for each in (step, *sequels))
-    return [replace(step, gain=gain), *sequels]
+    sequels = [_deletion(facts, each, StepPurpose.SEQUEL, is_enough=is_enough) for each in owners]
+    gain = step.expected_bytes_gained and sum(
+        each.expected_bytes_gained or 0 for each in (step, *sequels)
+    )
+    return [replace(step, expected_bytes_gained=gain), *sequels]
 
 
-def _deletion(facts: Facts, group: Evidence, role: Role, *, is_enough: bool) -> Step:
+def _deletion(
+    facts: DiagnosisFacts, group: ObjectGroup, role: StepPurpose, *, is_enough: bool
+) -> AdviceStep:
     """Return the step for one group: a purge if enough is disposable, else a dry run, or only a sentence."""
     # These are another application's keys, and no objects of Kubernetes.
-    if group.resource in facts.subtrees:
+    if group.resource in facts.non_kubernetes_prefixes:
         text = f"Have the application that owns {group.resource} remove what it no longer needs."
-        return Step(text, role=role, effect=Effect.DELETES, gain=group.bytes)
+        return AdviceStep(
+            text, role=role, effect=StepEffect.DELETES, expected_bytes_gained=group.bytes
+        )
     if not _can_be_purged(facts, group):
         objects = (
-            f"{group.kin.describe(group.resource)} {_where(group)}" if group.kin else group.resource
+            f"{group.subgroup.describe(group.resource)} {_where(group)}"
+            if group.subgroup
+            else group.resource
         )
         text = f"Delete the {objects} that are not needed.{_hint_on_helm(facts, group)}"
-        return Step(text, role=role, effect=Effect.DELETES, gain=group_bytes(group))
+        return AdviceStep(
+            text, role=role, effect=StepEffect.DELETES, expected_bytes_gained=group_bytes(group)
+        )
     deletes = is_enough and disposable_percent(group) > 0
-    if group.is_of_helm and deletes:
+    if group.are_helm_release_secrets and deletes:
         return _helm_purge(facts, group, role)
     selection = selection_of(group)
     objects = _describe_selection(group, selection)
@@ -112,7 +124,7 @@ def _deletion(facts: Facts, group: Evidence, role: Role, *, is_enough: bool) -> 
     return _purge(facts, group, text, role, _flags(selection), deletes=deletes)
 
 
-def _can_be_purged(facts: Facts, group: Evidence) -> bool:
+def _can_be_purged(facts: DiagnosisFacts, group: ObjectGroup) -> bool:
     """Return whether `storage purge` accepts this resource, and can run. It cannot reach a stopped member."""
     plural = plural_of(group)
     if (
@@ -121,7 +133,7 @@ def _can_be_purged(facts: Facts, group: Evidence) -> bool:
         or resource_of(group) in INTERNAL_RESOURCES
     ):
         return False
-    return not (AlarmKind.NOSPACE in facts.alarms and facts.is_stopped)
+    return not (AlarmKind.NOSPACE in facts.alarms and facts.is_stopped_members_file)
 
 
 def _flags(selection: Selection) -> list[str]:
@@ -135,7 +147,7 @@ def _flags(selection: Selection) -> list[str]:
     return ["--finished", *flags] if selection.finished else flags
 
 
-def _describe_selection(group: Evidence, selection: Selection) -> str:
+def _describe_selection(group: ObjectGroup, selection: Selection) -> str:
     parts = (
         "finished" if selection.finished else "",
         plural_of(group),
@@ -148,11 +160,13 @@ def _describe_selection(group: Evidence, selection: Selection) -> str:
     return " ".join(filter(None, parts))
 
 
-def _deletion_text(facts: Facts, group: Evidence, objects: str, role: Role) -> str:
+def _deletion_text(
+    facts: DiagnosisFacts, group: ObjectGroup, objects: str, role: StepPurpose
+) -> str:
     """Return the sentences that advise the deletion, with what is lost and what stays."""
-    if role is Role.SEQUEL:
+    if role is StepPurpose.SEQUEL:
         return f"Then delete the {objects}."
-    kind = table_row(group)
+    kind = disposable_kind_of(group)
     text = f"Delete the {objects}."
     if plural_of(group) == "events":
         return f"{text} To keep the latest, add --older-than=DURATION."
@@ -166,18 +180,24 @@ def _deletion_text(facts: Facts, group: Evidence, objects: str, role: Role) -> s
     if not (kind and kind.creation_starts_work):
         return f"{text} Only those go that are superseded, or whose Certificate is gone."
     text += " Their logs go too. Those that may run again or own other data stay."
-    if AlarmKind.NOSPACE in facts.alarms and group.kin and "Failed" in group.kin.finished_phases:
+    if (
+        AlarmKind.NOSPACE in facts.alarms
+        and group.subgroup
+        and "Failed" in group.subgroup.finished_phases
+    ):
         text += " First see why they fail, with `kubectl describe` on one of them."
     return text
 
 
-def _dry_run_text(facts: Facts, group: Evidence, objects: str, role: Role) -> str:
+def _dry_run_text(
+    facts: DiagnosisFacts, group: ObjectGroup, objects: str, role: StepPurpose
+) -> str:
     """Return the sentences that advise a look at the objects, and say why they are not simply deleted."""
-    look = "Then look" if role is Role.SEQUEL else "Look"
+    look = "Then look" if role is StepPurpose.SEQUEL else "Look"
     text = f"{look} at the {objects}. Delete only those that you know are not needed."
-    if table_row(group) is None:
+    if disposable_kind_of(group) is None:
         return text + _hint_on_helm(facts, group)
-    objection = group.disposal.objection if group.disposal else None
+    objection = group.purge_sample.objection if group.purge_sample else None
     if objection is None:
         return f"{text} It is not known whether enough of them are disposable."
     if objection.reason is ObjectionReason.UNREADABLE:
@@ -192,26 +212,32 @@ def _dry_run_text(facts: Facts, group: Evidence, objects: str, role: Role) -> st
             "disposable when an upgrade or a rollback succeeds."
         )
     # Without --disposable, the deployed revision would go too.
-    if group.is_of_helm:
+    if group.are_helm_release_secrets:
         return f"{text} The purge keeps those that are {objection}."
     if objection.reason is ObjectionReason.OTHER_CREATOR and not selection_of(group).creator:
         return f"{text} No client has created most of them, so choose one with --creator."
     return f"{text} More can go without --disposable, which keeps those that are {objection}."
 
 
-def _hint_on_helm(facts: Facts, group: Evidence) -> str:
-    if group.is_of_helm or (facts.has_helm and plural_of(group) == "secrets"):
+def _hint_on_helm(facts: DiagnosisFacts, group: ObjectGroup) -> str:
+    if group.are_helm_release_secrets or (facts.has_helm and plural_of(group) == "secrets"):
         return " Of Helm's sh.helm.release.v1.*, delete only failed revisions and what --disposable selects."
     return ""
 
 
-def _where(group: Evidence) -> str:
+def _where(group: ObjectGroup) -> str:
     return f"in namespace {name}" if (name := namespace_of(group)) else "in any namespace"
 
 
 def _purge(
-    facts: Facts, group: Evidence, text: str, role: Role, conditions: list[str], *, deletes: bool
-) -> Step:
+    facts: DiagnosisFacts,
+    group: ObjectGroup,
+    text: str,
+    role: StepPurpose,
+    conditions: list[str],
+    *,
+    deletes: bool,
+) -> AdviceStep:
     """Return the step with the `storage purge` command. Unless it `deletes`, that is a dry run.
 
     `conditions` are the flags that select the objects. The storage prefix is the first of these that is not "":
@@ -222,7 +248,7 @@ def _purge(
     etcd_prefix = prefix_in_etcd(facts, group)
     flags = [f"--namespace={name}"] if (name := namespace_of(group)) else []
     flags += conditions
-    if table_row(group):
+    if disposable_kind_of(group):
         flags.append("--disposable")
     if not deletes:
         flags.append("--dry-run")
@@ -235,7 +261,7 @@ def _purge(
     # Each deletion takes room until it is compacted.
     if AlarmKind.NOSPACE not in facts.alarms:
         flags.append(f"--history={MIN_CRITICAL_HISTORY_SECONDS:g}s")
-    if role is Role.SEQUEL:
+    if role is StepPurpose.SEQUEL:
         text = f"{text[:-1]}:"
     elif deletes:
         text += (
@@ -243,18 +269,20 @@ def _purge(
         )
     else:
         text += " This only shows them, and says how to delete them:"
-    return Step(
+    return AdviceStep(
         text,
-        facts.route.of(group.resource).etcdmaint("storage", "purge", resource, *flags),
-        AdvisedCall(Verb.PURGE, resource=resource, in_etcd=bool(etcd_prefix)),
+        facts.command_builder.for_resource(group.resource).etcdmaint(
+            "storage", "purge", resource, *flags
+        ),
+        AdvisedCall(AdvisedCommand.PURGE, resource=resource, in_etcd=bool(etcd_prefix)),
         role=role,
-        effect=Effect.DELETES,
+        effect=StepEffect.DELETES,
         # After a dry run, a person may choose all of them.
-        gain=disposable_bytes(group) if deletes else group_bytes(group),
+        expected_bytes_gained=disposable_bytes(group) if deletes else group_bytes(group),
     )
 
 
-def _describe_method(facts: Facts, *, in_etcd: bool) -> str:
+def _describe_method(facts: DiagnosisFacts, *, in_etcd: bool) -> str:
     if AlarmKind.NOSPACE in facts.alarms:
         return "This deletes them in etcd itself" if in_etcd else "This needs the API server"
     if in_etcd:
@@ -265,11 +293,11 @@ def _describe_method(facts: Facts, *, in_etcd: bool) -> str:
     return "This needs the API server, and compacts if room runs out"
 
 
-def _helm_purge(facts: Facts, group: Evidence, role: Role) -> Step:
+def _helm_purge(facts: DiagnosisFacts, group: ObjectGroup, role: StepPurpose) -> AdviceStep:
     """Return the step that deletes Helm's superseded revisions."""
     selector = "--selector=owner=helm,status=superseded"
     whose = ""
-    if release := group.kin and group.kin.helm_release:
+    if release := group.subgroup and group.subgroup.helm_release:
         selector += f",name={release}"
         whose = f" of {release}"
     text = (
@@ -277,6 +305,6 @@ def _helm_purge(facts: Facts, group: Evidence, role: Role) -> Step:
         "You can then no longer roll back to them."
     )
     # The command has no --encryption-config.
-    if not facts.route.of(group.resource).key_flags:
+    if not facts.command_builder.for_resource(group.resource).key_flags:
         text += " If Secrets are encrypted, add --encryption-config."
     return _purge(facts, group, text, role, [selector], deletes=True)

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.cli.diagnosis import advice_checks
 from etcdmaint.cli.protection.braking import BrakeRequest
-from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
+from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
 
 
 def test_only_the_brake_itself_prints_its_note_on_helm(capsys):
@@ -19,7 +19,9 @@ def test_only_the_brake_itself_prints_its_note_on_helm(capsys):
     connection = SimpleNamespace(named_kubernetes=SimpleNamespace(api=lambda: nullcontext(api)))
 
     assert (
-        asyncio.run(advice_checks._check_brake(connection, AdvisedCall(Verb.BRAKE, brake=scope)))
+        asyncio.run(
+            advice_checks._check_brake(connection, AdvisedCall(AdvisedCommand.BRAKE, brake=scope))
+        )
         == ""
     )
     assert capsys.readouterr().err == ""

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.cli.diagnosis.treemap import treemap
-from etcdmaint.diagnosis.facts import Evidence
+from etcdmaint.diagnosis.facts import ObjectGroup
 
 EPSILON = 1e-9
 
@@ -29,10 +29,10 @@ def assert_filled(tiles, total):
 @settings(derandomize=True, max_examples=40, deadline=None)
 @given(st.lists(st.integers(0, 1 << 36), min_size=30, max_size=60), st.integers(1, 30))
 def test_tiles_cover_everything_once(sizes, resources):
-    stored = [Evidence(f"r{n % resources}", f"n{n}", bytes=size) for n, size in enumerate(sizes)]
+    stored = [ObjectGroup(f"r{n % resources}", f"n{n}", bytes=size) for n, size in enumerate(sizes)]
     assert_filled(treemap(stored, 2), sum(sizes))
 
 
 def test_eight_equal_resources_are_squares():
-    tiles = treemap([Evidence(f"r{n}", bytes=5) for n in range(8)], 2)
+    tiles = treemap([ObjectGroup(f"r{n}", bytes=5) for n in range(8)], 2)
     assert [tile.place[2:] for tile in tiles] == [pytest.approx((25, 50))] * 8

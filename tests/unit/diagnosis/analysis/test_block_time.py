@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.diagnosis.findings.fragmentation import defrag_duration
-from etcdmaint.diagnosis.model.calls import Verb
+from etcdmaint.diagnosis.model.calls import AdvisedCommand
 from tests.unit.clock import START
 from tests.unit.diagnosis.diagnosing import MIB, etcd
 
@@ -47,12 +47,15 @@ def test_a_member_without_room_to_read_first_is_blocked_for_its_reading_too(in_u
 
 def test_a_slow_disk_drops_the_history_whose_copy_would_end_the_controllers():
     """At 20 MiB/s, 150 MiB of live data take 7.5 s, and 450 MiB with history take 22 s."""
-    facts = etcd(1900, 450, 150, 300, kubernetes=True)
-    assert verbs(facts) == [Verb.DEFRAG]
-    assert verbs(replace(facts, turns=(turn(20),))) == [Verb.COMPACT, Verb.DEFRAG]
+    facts = etcd(1900, 450, 150, 300, is_kubernetes=True)
+    assert verbs(facts) == [AdvisedCommand.DEFRAG]
+    assert verbs(replace(facts, turns=(turn(20),))) == [
+        AdvisedCommand.COMPACT,
+        AdvisedCommand.DEFRAG,
+    ]
 
 
 def test_a_fast_disk_keeps_the_history_that_the_assumed_rate_would_drop():
-    facts = etcd(1900, 800, 400, 400, kubernetes=True)
-    assert verbs(facts) == [Verb.COMPACT, Verb.DEFRAG]
-    assert verbs(replace(facts, turns=(turn(200),))) == [Verb.DEFRAG]
+    facts = etcd(1900, 800, 400, 400, is_kubernetes=True)
+    assert verbs(facts) == [AdvisedCommand.COMPACT, AdvisedCommand.DEFRAG]
+    assert verbs(replace(facts, turns=(turn(200),))) == [AdvisedCommand.DEFRAG]

@@ -13,7 +13,7 @@ from etcdmaint.diagnosis.analysis.missed_writes import (
 )
 from etcdmaint.diagnosis.measuring.counts import with_writers
 from etcdmaint.diagnosis.model.growth import MemberGrowth
-from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
+from etcdmaint.diagnosis.model.pace import GrowthRates, RetentionEstimate, TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import MIB, etcd
@@ -30,14 +30,14 @@ def watched(*, skipped, put, in_use, **facts):
     watch.add(KeyValue(key, bytes(SIZE - 8), 2, 1, n) for n, key in enumerate(keys, start=2))
     watch.skip_to(watch.last + skipped)
     clock.seconds = 5.0
-    pace = Pace(
+    pace = GrowthRates(
         1900 * MIB,
         0,
         in_use * MIB / 5,
         0,
         RetentionEstimate(3600, 3600, "nothing has compacted it yet"),
     )
-    seen = with_writers(etcd(148, 148, 100, 48, pace=pace, **facts), watch)
+    seen = with_writers(etcd(148, 148, 100, 48, growth_rates=pace, **facts), watch)
     measured = MeasuredWrites(seconds=5.0, put=put and put * MIB, in_use=in_use * MIB)
     found = without_minor_writers(seen, watch, measured)
     return replace(found, unknown=tuple(what_was_missed(found, watch)))
@@ -50,7 +50,7 @@ def watched(*, skipped, put, in_use, **facts):
 )
 def test_writers_that_explain_little_are_not_blamed(skipped, put, in_use):
     facts = watched(skipped=skipped, put=put, in_use=in_use)
-    assert facts.growing == ()
+    assert facts.most_written_groups == ()
     assert facts.unknown[0].endswith("explain little of the growth.")
 
 
@@ -60,14 +60,14 @@ def test_writers_that_explain_little_are_not_blamed(skipped, put, in_use):
         (9000, 10, 12, {}),
         (0, 1, 6, {}),
         (0, None, 6, {}),
-        (0, 1, 50, {"growth": {"etcd-0": MemberGrowth(snapshot=True)}}),
+        (0, 1, 50, {"growth": {"etcd-0": MemberGrowth(is_sending_snapshot=True)}}),
         (0, 1, 50, {"compacting": frozenset({"etcd-0"})}),
     ],
     ids=["a fair sample", "copied pages", "all seen without metrics", "a backup", "a compaction"],
 )
 def test_a_writer_that_explains_the_growth_stays_named(skipped, put, in_use, facts):
     found = watched(skipped=skipped, put=put, in_use=in_use, **facts)
-    assert [each.place for each in found.growing] == ["/fleet/*"]
+    assert [each.location for each in found.most_written_groups] == ["/fleet/*"]
 
 
 def test_only_a_partial_watch_says_its_share():
@@ -78,7 +78,11 @@ def test_only_a_partial_watch_says_its_share():
 
 
 def test_the_plan_searches_for_the_writer_that_was_missed():
-    facts = replace(watched(skipped=1000, put=20, in_use=20), full_in=475.0, full_by="at this pace")
+    facts = replace(
+        watched(skipped=1000, put=20, in_use=20),
+        seconds_until_full=475.0,
+        forecast_basis="at this pace",
+    )
     found = conclude(facts, 1.0)
     worst = found.findings[0]
     assert worst.cause == (

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.api.brake import INSTALL_POLICY_COMMAND
-from etcdmaint.diagnosis.facts import Evidence, Facts, Role, State
+from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel, ObjectGroup, StepPurpose
 from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.storage.footprint import ByteRange
@@ -40,12 +40,12 @@ def test_deleting_is_advised_only_if_the_low_end_is_too_much(live, old, deleting
     diagnosis = diagnosed(
         FILLED,
         alarms=FULL,
-        live=size.likely,
-        live_range=size,
-        estimated=True,
-        old=old * MIB,
-        largest=(EVENTS,),
-        rewritten=(replace(EVENTS, writer="rewriter"),),
+        live_bytes=size.likely,
+        live_bytes_range=size,
+        live_bytes_are_sampled=True,
+        history_bytes=old * MIB,
+        largest_groups=(EVENTS,),
+        most_history_groups=(replace(EVENTS, writer="rewriter"),),
     )
     assert diagnosis.findings[0].cause.endswith(words)
     assert any("purge" in command for command in commands(diagnosis)) is deleting
@@ -54,7 +54,11 @@ def test_deleting_is_advised_only_if_the_low_end_is_too_much(live, old, deleting
 @pytest.mark.parametrize(("old", "leases"), [(0, 96), (50, 48)], ids=["as granted", "defragmented"])
 def test_leases_take_no_bytes_from_history_and_a_rescue_may_pack_them(old, leases):
     diagnosis = diagnosed(
-        FILLED, alarms=FULL, live=2 * MIB, old=old * MIB, other={"leases": 96 * MIB}
+        FILLED,
+        alarms=FULL,
+        live_bytes=2 * MIB,
+        history_bytes=old * MIB,
+        non_key_bytes={"leases": 96 * MIB},
     )
     assert diagnosis.space["leases"] == leases * MIB
     assert diagnosis.space.get("old revisions", 0) == old * MIB
@@ -74,11 +78,11 @@ RESCUE = (
     ("cause", "facts", "advised"),
     [
         (REPORTS, {}, [BRAKE]),
-        (REPORTS, {"brake_policy": False}, [INSTALL_POLICY_COMMAND, BRAKE]),
-        (REPORTS, {"brake_policy": None}, []),
-        (REPORTS, {"rewriting": True, "growing": (REPORTS,)}, []),
+        (REPORTS, {"has_brake_policy": False}, [INSTALL_POLICY_COMMAND, BRAKE]),
+        (REPORTS, {"has_brake_policy": None}, []),
+        (REPORTS, {"writes_are_mostly_updates": True, "most_written_groups": (REPORTS,)}, []),
         (REPORTS, {"alarms": FULL}, [RESCUE]),
-        (REPORTS, {"alarms": FULL, "brake_policy": False}, []),
+        (REPORTS, {"alarms": FULL, "has_brake_policy": False}, []),
         (EVENTS, {}, ["etcdmaint brake events --namespace=default --user=USER"]),
         (replace(REPORTS, resource="pods"), {}, []),
         (replace(EVENTS, writer="kubelet"), {}, []),
@@ -88,7 +92,9 @@ RESCUE = (
     ],
 )  # fmt: skip
 def test_a_brake_is_advised_only_where_it_would_deny_the_cause(cause, facts, advised):
-    diagnosis = diagnosed(FILLED, live=93 * MIB, largest=(cause,), **{"brake_policy": True} | facts)
+    diagnosis = diagnosed(
+        FILLED, live_bytes=93 * MIB, largest_groups=(cause,), **{"has_brake_policy": True} | facts
+    )
     assert [
         each.removesuffix(f" {FLAGS}") for each in commands(diagnosis) if "brake" in each
     ] == advised
@@ -97,12 +103,16 @@ def test_a_brake_is_advised_only_where_it_would_deny_the_cause(cause, facts, adv
 def test_the_client_that_creates_objects_now_is_blamed_and_not_the_one_with_most():
     stored = replace(REPORTS, resource="configmaps", writer="shop")
     flooded = {
-        "growing": (REPORTS,),
-        "full_in": 50,
-        "full_by": "at this pace",
-        "brake_policy": True,
+        "most_written_groups": (REPORTS,),
+        "seconds_until_full": 50,
+        "forecast_basis": "at this pace",
+        "has_brake_policy": True,
     }
-    steps = diagnosed(FILLED, live=93 * MIB, largest=(stored,), **flooded).findings[0].steps
+    steps = (
+        diagnosed(FILLED, live_bytes=93 * MIB, largest_groups=(stored,), **flooded)
+        .findings[0]
+        .steps
+    )
     assert (steps[0].text, steps[1].command) == ("Stop trivy, or etcd fills up.", BRAKE)
 
 
@@ -111,10 +121,10 @@ def test_the_writer_of_the_history_is_stopped_only_if_the_watch_saw_it(seen, is_
     history = replace(EVENTS, writer="rewriter")
     diagnosis = diagnosed(
         member(size=95, in_use=95, quota=100),
-        live=10 * MIB,
-        old=85 * MIB,
-        rewritten=(history,),
-        growing=(replace(history, writer=seen),),
+        live_bytes=10 * MIB,
+        history_bytes=85 * MIB,
+        most_history_groups=(history,),
+        most_written_groups=(replace(history, writer=seen),),
     )
     assert "written by rewriter" in diagnosis.findings[0].cause
     assert ("Stop rewriter" in texts(diagnosis)) == is_stopped
@@ -127,7 +137,9 @@ def texts(diagnosis):
 @pytest.mark.parametrize("others", [(), (member("m1", 5, 5, quota=5),)], ids=["all", "one"])
 def test_an_unknown_quota_is_never_set_to_a_size(others):
     shrunk = replace(member(size=5, in_use=5), quota=None)
-    diagnosis = diagnosed(shrunk, *others, alarms=FULL, live=5 * MIB, largest=(REPORTS,))
+    diagnosis = diagnosed(
+        shrunk, *others, alarms=FULL, live_bytes=5 * MIB, largest_groups=(REPORTS,)
+    )
     assert "double their --quota-backend-bytes" in texts(diagnosis)
     assert "--quota-backend-bytes to" not in texts(diagnosis)
     (rescue,) = (step for step in diagnosis.plan.steps if "rescue" in step.command)
@@ -136,14 +148,14 @@ def test_an_unknown_quota_is_never_set_to_a_size(others):
 
 def test_live_data_is_not_blamed_for_sure_without_a_quota():
     shrunk = replace(member(size=5, in_use=5), quota=None)
-    diagnosis = diagnosed(shrunk, alarms=FULL, live=5 * MIB, largest=(REPORTS,))
+    diagnosis = diagnosed(shrunk, alarms=FULL, live_bytes=5 * MIB, largest_groups=(REPORTS,))
     assert "or an alarm that has outlived its cause" in diagnosis.findings[0].cause
     assert "Stop trivy" not in texts(diagnosis)
 
 
 def test_the_advised_quota_lowers_that_of_no_member():
     members = member("m0", 60, 60, quota=16), member("m1", 60, 60, quota=64)
-    assert "to 67108864 (64Mi)" in texts(diagnosed(*members, alarms=FULL, live=50 * MIB))
+    assert "to 67108864 (64Mi)" in texts(diagnosed(*members, alarms=FULL, live_bytes=50 * MIB))
 
 
 @pytest.mark.parametrize(
@@ -152,7 +164,9 @@ def test_the_advised_quota_lowers_that_of_no_member():
 @pytest.mark.parametrize(("old", "cause"), [(0, "free pages"), (44, "old revisions")])
 def test_live_data_that_fits_is_not_the_cause(quota, alarms, old, cause):
     half = replace(member(size=100, in_use=53 + old), quota=quota)
-    diagnosis = diagnosed(half, alarms=alarms, live=53 * MIB, old=old * MIB, largest=(REPORTS,))
+    diagnosis = diagnosed(
+        half, alarms=alarms, live_bytes=53 * MIB, history_bytes=old * MIB, largest_groups=(REPORTS,)
+    )
     assert diagnosis.findings[0].cause.startswith(cause)
     assert "If all of it is needed" not in texts(diagnosis)
 
@@ -160,7 +174,9 @@ def test_live_data_that_fits_is_not_the_cause(quota, alarms, old, cause):
 def test_free_pages_do_not_hide_who_has_written_most_of_a_full_file():
     pods = replace(REPORTS, resource="pods")
     filled = member(size=100, in_use=76, quota=100)
-    diagnosis = diagnosed(filled, alarms=FULL, live=76 * MIB, old=0, largest=(pods,))
+    diagnosis = diagnosed(
+        filled, alarms=FULL, live_bytes=76 * MIB, history_bytes=0, largest_groups=(pods,)
+    )
     assert diagnosis.findings[0].cause.endswith(
         "live data in pods/default/pod.*, written by trivy."
     )
@@ -171,7 +187,9 @@ def test_free_pages_do_not_hide_who_has_written_most_of_a_full_file():
 @pytest.mark.parametrize("writer", ["helm", "", "vault"])
 def test_no_advice_on_secrets_deletes_a_deployed_release(alarms, writer):
     secrets = replace(REPORTS, resource="secrets", writer=writer)
-    diagnosis = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(secrets,), has_helm=True)
+    diagnosis = diagnosed(
+        FILLED, alarms=alarms, live_bytes=95 * MIB, largest_groups=(secrets,), has_helm=True
+    )
     (step,) = (each for each in diagnosis.plan.steps if "purge" in each.command)
     assert ("--dry-run" in step.command) is (writer != "helm")
     assert "--disposable" in (step.command if writer == "helm" else step.text)
@@ -194,7 +212,7 @@ def test_helms_history_is_purged_only_if_it_fills_etcd_and_the_step_says_where(
         percent=percent,
         bytes=percent * MIB,
     )
-    diagnosis = diagnosed(FILLED, alarms=FULL, live=95 * MIB, largest=(secrets,))
+    diagnosis = diagnosed(FILLED, alarms=FULL, live_bytes=95 * MIB, largest_groups=(secrets,))
     purges = [each.text for each in diagnosis.plan.steps if "purge" in each.command]
     assert where in purges[0] if where else not purges
 
@@ -204,20 +222,24 @@ def test_a_full_member_is_defragmented_while_another_is_down(voters):
     """A blocked member still votes, as tests/etcd/test_cli_defrag.py shows, so not all writes stop."""
     lean = (replace(member(f"m{n}", 5, 5, quota=100), lag=0) for n in range(2, voters))
     gone = replace(down("m1"), unreachable=UnreachableReason.REFUSED)
-    diagnosis = diagnosed(member("m0", 90, 88, quota=100), gone, *lean, live=5 * MIB)
+    diagnosis = diagnosed(member("m0", 90, 88, quota=100), gone, *lean, live_bytes=5 * MIB)
     assert f"etcdmaint defrag --all --accept-down=m1 {FLAGS}" in commands(diagnosis)
     assert "and blocks one member at a time:" in texts(diagnosis)
 
 
 @pytest.mark.parametrize("largest", [EVENTS, REPORTS])
 def test_only_events_get_a_shorter_time_to_live(largest):
-    diagnosis = diagnosed(FILLED, alarms=FULL, live=95 * MIB, largest=(largest,))
+    diagnosis = diagnosed(FILLED, alarms=FULL, live_bytes=95 * MIB, largest_groups=(largest,))
     assert ("--event-ttl" in texts(diagnosis)) is (largest is EVENTS)
 
 
 @pytest.mark.parametrize("alarms", [FULL, frozenset()])
 def test_an_unknown_kind_is_only_shown(alarms):
-    steps = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(REPORTS,)).findings[0].steps
+    steps = (
+        diagnosed(FILLED, alarms=alarms, live_bytes=95 * MIB, largest_groups=(REPORTS,))
+        .findings[0]
+        .steps
+    )
     (text,) = (step.text for step in steps if "purge" in step.command)
     assert "in namespace default that trivy wrote. Delete only those that you know" in text
     assert ("finalizer" in text) == bool(alarms)
@@ -227,7 +249,7 @@ def test_an_unknown_kind_is_only_shown(alarms):
     "resource", ["pods", "/tenant/pods", "namespaces", "persistentvolumeclaims"]
 )
 def test_what_a_full_etcd_cannot_delete_is_deleted_after_the_rescue(resource):
-    facts = {"live": 95 * MIB, "largest": (replace(REPORTS, resource=resource),)}
+    facts = {"live_bytes": 95 * MIB, "largest_groups": (replace(REPORTS, resource=resource),)}
     told = texts(diagnosed(FILLED, alarms=FULL, **facts))
     step = "Delete the" if resource == "namespaces" else "Look at the"
     assert told.index("raise --quota") < told.index("accept writes") < told.index(step)
@@ -241,7 +263,7 @@ def test_what_a_full_etcd_cannot_delete_is_deleted_after_the_rescue(resource):
 )
 def test_a_running_compaction_is_named_and_not_advised_again(running, old, advised):
     busy = frozenset({FILLED.name} if running else ())
-    diagnosis = diagnosed(FILLED, live=MIB, old=old * MIB, compacting=busy)
+    diagnosis = diagnosed(FILLED, live_bytes=MIB, history_bytes=old * MIB, compacting=busy)
     finding = diagnosis.findings[0]
     assert ("has not finished a compaction" in finding.cause) is running
     assert any("snapshot" in step.text for step in finding.steps) is not running
@@ -251,7 +273,7 @@ def test_a_running_compaction_is_named_and_not_advised_again(running, old, advis
 @pytest.mark.parametrize(("live", "first"), [(79, "storage purge"), (70, "defrag")])
 def test_a_file_that_is_nearly_all_live_is_not_defragmented_first(live, first):
     filled = member(size=81, in_use=live + 1, quota=100)
-    diagnosis = diagnosed(filled, live=live * MIB, old=0, largest=(EVENTS,))
+    diagnosis = diagnosed(filled, live_bytes=live * MIB, history_bytes=0, largest_groups=(EVENTS,))
     step = next(
         each
         for each in diagnosis.findings[0].steps
@@ -266,7 +288,9 @@ def test_a_file_that_is_nearly_all_live_is_not_defragmented_first(live, first):
 def test_space_is_given_back_first_only_if_that_gains_much(is_history, size, leads):
     old = (size - 78) * is_history
     filled = member(size=size, in_use=78 + old, quota=100)
-    diagnosis = diagnosed(filled, live=78 * MIB, old=old * MIB, largest=(EVENTS,))
+    diagnosis = diagnosed(
+        filled, live_bytes=78 * MIB, history_bytes=old * MIB, largest_groups=(EVENTS,)
+    )
     wanted = ["compact"] * is_history if leads else ["storage", "compact"]
     assert [command.split()[1] for command in commands(diagnosis)] == [*wanted, "defrag"]
 
@@ -284,11 +308,11 @@ def test_no_step_waits_for_a_deletion_that_is_not_advised(file, least, advised):
     size = ByteRange(least * MIB, 82 * MIB, 88 * MIB)
     diagnosis = diagnosed(
         member(size=file, in_use=84, quota=100),
-        live=size.likely,
-        live_range=size,
-        estimated=True,
-        old=0,
-        largest=(EVENTS,),
+        live_bytes=size.likely,
+        live_bytes_range=size,
+        live_bytes_are_sampled=True,
+        history_bytes=0,
+        largest_groups=(EVENTS,),
     )
     verbs = [command.replace("storage ", "").split()[1] for command in commands(diagnosis)]
     assert [verb for verb in verbs if verb != "brake"] == advised
@@ -300,25 +324,28 @@ def test_no_step_waits_for_a_deletion_that_is_not_advised(file, least, advised):
 @pytest.mark.parametrize(
     ("members", "facts"),
     [
-        ([member(size=2000, in_use=1800)], {"live": 1500 * MIB, "other": {"leases": 153 * MIB}}),
+        (
+            [member(size=2000, in_use=1800)],
+            {"live_bytes": 1500 * MIB, "non_key_bytes": {"leases": 153 * MIB}},
+        ),
         (
             [member(name, 1900, 1890, quota=size) for name, size in (("a", 2048), ("b", 4096))],
-            {"live": 1880 * MIB},
+            {"live_bytes": 1880 * MIB},
         ),
     ],
     ids=["leases beside the keys", "a smaller quota"],
 )
 def test_no_step_waits_for_a_deletion_if_the_keys_fit(members, facts):
-    diagnosis = diagnosed(*members, old=0, largest=(EVENTS,), **facts)
-    assert diagnosis.state is State.AT_RISK
+    diagnosis = diagnosed(*members, history_bytes=0, largest_groups=(EVENTS,), **facts)
+    assert diagnosis.state is FindingLevel.AT_RISK
     assert not any("Only after a deletion" in step.text for step in diagnosis.findings[0].steps)
 
 
 def test_no_member_is_blocked_for_old_revisions_that_nothing_compacts_first():
     size = ByteRange(1400 * MIB, 1750 * MIB, 1900 * MIB)
     diagnosis = diagnosed(
-        member(size=1950, in_use=1945), live=size.likely, live_range=size, estimated=True,
-        old=190 * MIB, largest=(EVENTS,),
+        member(size=1950, in_use=1945), live_bytes=size.likely, live_bytes_range=size, live_bytes_are_sampled=True,
+        history_bytes=190 * MIB, largest_groups=(EVENTS,),
     )  # fmt: skip
     assert not any("defrag" in command for command in commands(diagnosis))
     assert any(step.raises_quota for step in diagnosis.findings[0].steps)
@@ -326,23 +353,28 @@ def test_no_member_is_blocked_for_old_revisions_that_nothing_compacts_first():
 
 def test_a_defragmentation_packs_the_pages_of_leases():
     diagnosis = diagnosed(
-        member(size=1760, in_use=1755), live=1350 * MIB, old=100 * MIB, other={"leases": 305 * MIB}
+        member(size=1760, in_use=1755),
+        live_bytes=1350 * MIB,
+        history_bytes=100 * MIB,
+        non_key_bytes={"leases": 305 * MIB},
     )
     assert any("defrag" in command for command in commands(diagnosis))
 
 
 def test_the_others_quota_is_the_only_cure_of_a_member_with_a_smaller_one():
     members = (member(name, 2000, 1995, quota=size) for name, size in (("a", 2048), ("b", 4096)))
-    steps = diagnosed(*members, live=1700 * MIB, old=290 * MIB).findings[0].steps
-    assert [step.raises_quota for step in steps if step.role is Role.CURE] == [True]
+    steps = diagnosed(*members, live_bytes=1700 * MIB, history_bytes=290 * MIB).findings[0].steps
+    assert [step.raises_quota for step in steps if step.role is StepPurpose.CURE] == [True]
 
 
 @pytest.mark.parametrize("alarms", [FULL, frozenset()], ids=["read-only", "writable"])
 @pytest.mark.parametrize(("percent", "is_named"), [(0, False), (4, False), (20, True)])
 def test_a_group_that_explains_almost_nothing_is_not_blamed(capsys, alarms, percent, is_named):
     """As in etcd#11947, which has many small binary keys."""
-    group = Evidence("\\xff*", objects=10, bytes=percent * MIB + 10_000, percent=percent)
-    diagnosed(FILLED, alarms=alarms, live=99 * MIB, old=0, largest=(group,)).tell(wide=False)
+    group = ObjectGroup("\\xff*", objects=10, bytes=percent * MIB + 10_000, percent=percent)
+    diagnosed(
+        FILLED, alarms=alarms, live_bytes=99 * MIB, history_bytes=0, largest_groups=(group,)
+    ).tell(wide=False)
     told = capsys.readouterr().out
     assert "Cause: live data." in told
     assert ("xff" in told) is is_named
@@ -353,7 +385,9 @@ def test_a_group_that_explains_almost_nothing_is_not_blamed(capsys, alarms, perc
     [(1, 59, "free pages and old revisions. "), (55, 5, "free pages.")],
 )
 def test_free_pages_are_not_the_only_cause_beside_more_history(live, old, cause):
-    diagnosis = diagnosed(member(size=90, in_use=60, quota=100), live=live * MIB, old=old * MIB)
+    diagnosis = diagnosed(
+        member(size=90, in_use=60, quota=100), live_bytes=live * MIB, history_bytes=old * MIB
+    )
     assert diagnosis.findings[0].cause.startswith(cause)
     assert not any("compact" in each for each in commands(diagnosis))
 
@@ -362,7 +396,7 @@ def test_free_pages_are_not_the_only_cause_beside_more_history(live, old, cause)
 def test_a_rescue_that_only_disarms_is_said_to_keep_the_history(size, is_kept):
     """As in etcd#11309, where the alarm has outlived a defragmentation."""
     members = [member(name, size, size, quota=100) for name in ("m0", "m1", "m2")]
-    finding = diagnosed(*members, alarms=FULL, live=MIB, old=70 * MIB).findings[0]
+    finding = diagnosed(*members, alarms=FULL, live_bytes=MIB, history_bytes=70 * MIB).findings[0]
     step = next(each for each in finding.steps if "rescue" in each.command)
     assert ("history is kept" in step.text) is is_kept
 
@@ -370,5 +404,5 @@ def test_a_rescue_that_only_disarms_is_said_to_keep_the_history(size, is_kept):
 def test_the_members_with_an_alarm_are_listed_with_commas():
     members = [replace(FILLED, name=f"m{n}", member_id=n + 1, alarms=tuple(FULL)) for n in range(3)]
     alarms = tuple(SimpleNamespace(owner=each.name, alarm=each.alarms[0]) for each in members)
-    facts = Facts(members=tuple(members), armed_alarms=alarms)
-    assert facts.armed(AlarmKind.NOSPACE).endswith("for m0, m1, m2")
+    facts = DiagnosisFacts(members=tuple(members), armed_alarms=alarms)
+    assert facts.describe_alarm(AlarmKind.NOSPACE).endswith("for m0, m1, m2")

@@ -6,8 +6,8 @@ import pytest
 
 from etcdmaint.api.connection import ForecastStatus
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.analysis.time_left import BY_OPERATOR, time_left
-from etcdmaint.diagnosis.model.pace import GrowthSigns, pace_of
+from etcdmaint.diagnosis.analysis.time_left import BASIS_OPERATOR_FORECAST, time_left
+from etcdmaint.diagnosis.model.pace import GrowthSigns, estimate_growth_rates
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import WriteActivity
@@ -24,7 +24,7 @@ def left(size, in_use, **hours):
         read_error=None, history=None, compacted_at=None, compaction="", forecast=forecast,
     )  # fmt: skip
     idle = WriteActivity(Stopwatch(), ObjectReader(Keyspace()))
-    return time_left(report, pace_of(report, idle, GrowthSigns()), idle.seconds)
+    return time_left(report, estimate_growth_rates(report, idle, GrowthSigns()), idle.seconds)
 
 
 def test_a_time_that_has_passed_is_ignored_below_the_limit():
@@ -33,10 +33,10 @@ def test_a_time_that_has_passed_is_ignored_below_the_limit():
 
 def test_a_time_that_has_passed_does_not_hide_one_that_has_not():
     seconds, source = left(635, 600, in_use_full_at=-1, file_full_at=5)
-    assert (seconds, source) == (pytest.approx(5 * 3600, rel=0.01), BY_OPERATOR)
+    assert (seconds, source) == (pytest.approx(5 * 3600, rel=0.01), BASIS_OPERATOR_FORECAST)
 
 
 def test_a_time_that_has_passed_counts_only_for_the_size_that_is_at_the_limit():
-    assert left(2048, 2048, in_use_full_at=-1) == (0, BY_OPERATOR)
-    assert left(2048, 600, file_full_at=-1) == (0, BY_OPERATOR)
+    assert left(2048, 2048, in_use_full_at=-1) == (0, BASIS_OPERATOR_FORECAST)
+    assert left(2048, 600, file_full_at=-1) == (0, BASIS_OPERATOR_FORECAST)
     assert left(2048, 600, in_use_full_at=-1) == (None, "")

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.cli.diagnosis.failed_copies import failed_copies
-from etcdmaint.diagnosis.facts import State
-from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate
+from etcdmaint.diagnosis.facts import FindingLevel
+from etcdmaint.diagnosis.model.pace import GrowthRates, RetentionEstimate
 from etcdmaint.etcd.local.disk import MeasuredDisk, measure_directory
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
@@ -23,15 +23,15 @@ def steps(diagnosis):
 
 
 def pace(rate):
-    return Pace(100 * MIB, rate, 0, 0, RetentionEstimate(600, 600, ""))
+    return GrowthRates(100 * MIB, rate, 0, 0, RetentionEstimate(600, 600, ""))
 
 
 @pytest.mark.parametrize(("free", "by_volume"), [(10, True), (500, True), (9000, False)])
 def test_the_advice_enlarges_whichever_ends_first(free, by_volume):
     growing = on(volume(free=free), 110, 110)
-    found = diagnosed(growing, live=105 * MIB, pace=pace(MIB), full_in=100)
-    assert growing.limit == min(110 + free, 2048) * MIB
-    assert found.findings[0].state is State.AT_RISK
+    found = diagnosed(growing, live_bytes=105 * MIB, growth_rates=pace(MIB), seconds_until_full=100)
+    assert growing.size_limit_bytes == min(110 + free, 2048) * MIB
+    assert found.findings[0].state is FindingLevel.AT_RISK
     assert ("free on its volume" in found.findings[0].summary) is by_volume
     assert steps(found).count("nlarge the volume of m0") == by_volume
     assert ("--quota-backend-bytes" in steps(found)) is not by_volume
@@ -40,33 +40,37 @@ def test_the_advice_enlarges_whichever_ends_first(free, by_volume):
 @pytest.mark.parametrize(("smallest", "by_volume"), [(512, False), (1024, True)])
 def test_a_volume_is_not_blamed_if_another_members_quota_ends_first(smallest, by_volume):
     members = on(volume(free=500), 110, 110), member("m1", 110, 110, quota=smallest), member("m2")
-    found = diagnosed(*members, live=105 * MIB, pace=pace(MIB), full_in=100)
+    found = diagnosed(
+        *members, live_bytes=105 * MIB, growth_rates=pace(MIB), seconds_until_full=100
+    )
     assert ("The volume is full before the quota" in found.findings[0].summary) is by_volume
 
 
-@pytest.mark.parametrize(("size", "state"), [(20, State.WORKS), (800, State.AT_RISK)])
+@pytest.mark.parametrize(("size", "state"), [(20, FindingLevel.WORKS), (800, FindingLevel.AT_RISK)])
 def test_a_steady_etcd_is_at_risk_only_on_a_nearly_full_volume(size, state):
-    found = diagnosed(on(volume(1024), size, size), live=size * MIB, pace=pace(0))
+    found = diagnosed(on(volume(1024), size, size), live_bytes=size * MIB, growth_rates=pace(0))
     assert [each.state for each in found.findings] == [state]
 
 
 def test_a_copy_that_has_filled_the_volume_is_named_and_not_advised_again():
     full = on(volume(free=0, leftovers=LEFTOVER), 48, 38, 48)
-    found = diagnosed(full, alarms=FULL, live=37 * MIB)
+    found = diagnosed(full, alarms=FULL, live_bytes=37 * MIB)
     assert steps(found).startswith("Delete /data/member/snap/db.tmp.7 (20Mi)")
     assert commands(found) == []
 
 
 @pytest.mark.parametrize(("live", "fits"), [(1, True), (37, False)])
 def test_a_rescue_waits_for_a_larger_volume_only_if_the_live_data_does_not_fit(live, fits):
-    found = diagnosed(on(volume(free=20), 48, 48, 48), alarms=FULL, live=live * MIB)
+    found = diagnosed(on(volume(free=20), 48, 48, 48), alarms=FULL, live_bytes=live * MIB)
     assert ("Wait until the volume has room. Make etcd" in steps(found)) is not fits
     assert steps(found).startswith("Enlarge the volume") is not fits
 
 
 @pytest.mark.parametrize(("free", "named"), [(None, True), (900, False)])
 def test_a_failed_run_of_the_operator_counts_unless_the_disk_is_measured(free, named):
-    found = diagnosed(on(volume(free=free), 48, 38, 48), alarms=FULL, failed_copies={1})
+    found = diagnosed(
+        on(volume(free=free), 48, 38, 48), alarms=FULL, member_ids_filled_by_defrag={1}
+    )
     assert ("db.tmp.*" in steps(found)) is ("Wait until the volume" in steps(found)) is named
 
 
@@ -81,7 +85,9 @@ def test_a_failed_copy_counts_until_the_member_is_defragmented():
 
 
 def test_a_file_over_its_quota_is_not_called_calm():
-    found = diagnosed(member(size=101, in_use=50, quota=100), live=45 * MIB, pace=pace(0))
+    found = diagnosed(
+        member(size=101, in_use=50, quota=100), live_bytes=45 * MIB, growth_rates=pace(0)
+    )
     assert found.findings[0].summary == (
         "etcd has reached its quota. m0 has 101Mi of its quota of 100Mi. The next write can arm NOSPACE."
     )
@@ -109,10 +115,10 @@ def test_history_is_dropped_at_once_only_if_the_copies_surely_fit(
     found = diagnosed(
         replace(tight, disk=disk),
         alarms=alarms,
-        live=MIB,
-        live_range=live,
-        old=50 * MIB,
-        estimated=sampled,
+        live_bytes=MIB,
+        live_bytes_range=live,
+        history_bytes=50 * MIB,
+        live_bytes_are_sampled=sampled,
     )
     assert ("rescue" if alarms else "compact") in commands(found)[0]
     assert ("Wait until the volume" in steps(found)) is waits
@@ -121,16 +127,16 @@ def test_history_is_dropped_at_once_only_if_the_copies_surely_fit(
 
 def stopped(disk, *members, **facts):
     files = MemberFiles(has_checksum=False, revision=9)
-    return diagnosed(*members, file=files, directory_disk=disk, live=MIB, **facts)
+    return diagnosed(*members, file=files, data_directory_disk=disk, live_bytes=MIB, **facts)
 
 
 @pytest.mark.parametrize(
     ("disk", "state", "deletes"),
     [
-        (MeasuredDisk(0, MIB, LEFTOVER), State.AT_RISK, True),
-        (MeasuredDisk(40 * MIB, MIB), State.AT_RISK, False),
-        (MeasuredDisk(0), State.AT_RISK, False),
-        (MeasuredDisk(900 * MIB, MIB, LEFTOVER), State.CHECKED, True),
+        (MeasuredDisk(0, MIB, LEFTOVER), FindingLevel.AT_RISK, True),
+        (MeasuredDisk(40 * MIB, MIB), FindingLevel.AT_RISK, False),
+        (MeasuredDisk(0), FindingLevel.AT_RISK, False),
+        (MeasuredDisk(900 * MIB, MIB, LEFTOVER), FindingLevel.CHECKED, True),
     ],
 )
 def test_a_data_directory_tells_its_full_volume_and_a_copy_in_it(disk, state, deletes):

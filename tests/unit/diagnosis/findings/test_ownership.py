@@ -132,6 +132,6 @@ def test_each_advised_defragmentation_and_restore_keeps_the_owner():
 
 
 def test_a_restored_member_is_not_started_on_its_old_log():
-    steps = (*majority.WAYS_OUT, file_findings._RESTORE)
+    steps = (*majority.LOST_MAJORITY_STEPS, file_findings._RESTORE)
     restores = [each.text for each in steps if each.command == offline_commands.RESTORE]
     assert ["without --wal-dir" in text for text in restores] == [True, True]

@@ -11,7 +11,7 @@ from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts, State
+from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
 from etcdmaint.diagnosis.measuring.counts import with_live
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import SpaceByOwner
@@ -28,7 +28,8 @@ def diagnosed(values, encryption=None, *, beside=WRITTEN, **facts):
     for key, value in {b"/registry/pods/shop/other": beside, **values}.items():
         usage.add(objects.entry(key, value))
     return conclude(
-        with_live(Facts(members=(member(),), flags=FLAGS, **facts), usage, (), size=None), 1.0
+        with_live(DiagnosisFacts(members=(member(),), flags=FLAGS, **facts), usage, (), size=None),
+        1.0,
     )
 
 
@@ -52,17 +53,22 @@ def sized(size):
 @pytest.mark.parametrize(
     ("key", "value", "state", "words"),
     [
-        (POD, objects.DAMAGED_CHECKSUM, State.AT_RISK, "1 value is damaged"),
-        (POD, WRITTEN[:-9], State.AT_RISK, "1 value is damaged"),
-        (POD, WRITTEN[:20] + WRITTEN[60:], State.AT_RISK, "1 value is damaged"),
-        (POD, b"", State.AT_RISK, "1 value is damaged"),
-        (b"/registry/a.io/ws/shop/a", WIDGET[:-6], State.AT_RISK, "1 value is damaged"),
-        (SECRET[:-1] + b"sh.helm.release.v1.a.v1", b"x" + WRITTEN, State.AT_RISK, "is damaged"),
-        (POD, objects.NEWER, State.AT_RISK, "a format that this etcdmaint does not know"),
-        (POD, sized(1.6), State.AT_RISK, "is above 1.5Mi"),
-        (POD, sized(1.4), State.AT_RISK, "is near 1.5Mi"),
-        (POD, sized(1.1), State.WORKS, "is near 1.5Mi"),
-        (SECRET, sized(0.97), State.WORKS, "is near 1Mi"),
+        (POD, objects.DAMAGED_CHECKSUM, FindingLevel.AT_RISK, "1 value is damaged"),
+        (POD, WRITTEN[:-9], FindingLevel.AT_RISK, "1 value is damaged"),
+        (POD, WRITTEN[:20] + WRITTEN[60:], FindingLevel.AT_RISK, "1 value is damaged"),
+        (POD, b"", FindingLevel.AT_RISK, "1 value is damaged"),
+        (b"/registry/a.io/ws/shop/a", WIDGET[:-6], FindingLevel.AT_RISK, "1 value is damaged"),
+        (
+            SECRET[:-1] + b"sh.helm.release.v1.a.v1",
+            b"x" + WRITTEN,
+            FindingLevel.AT_RISK,
+            "is damaged",
+        ),
+        (POD, objects.NEWER, FindingLevel.AT_RISK, "a format that this etcdmaint does not know"),
+        (POD, sized(1.6), FindingLevel.AT_RISK, "is above 1.5Mi"),
+        (POD, sized(1.4), FindingLevel.AT_RISK, "is near 1.5Mi"),
+        (POD, sized(1.1), FindingLevel.WORKS, "is near 1.5Mi"),
+        (SECRET, sized(0.97), FindingLevel.WORKS, "is near 1Mi"),
     ],
     ids=lambda value: "" if isinstance(value, bytes) else None,
 )
@@ -109,7 +115,7 @@ def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_delet
     values = {
         key: chain.to_storage(WRITTEN, key) for key in (SECRET + b"%d" % n for n in range(900))
     }
-    assert diagnosed(values, same).state is State.WORKS
+    assert diagnosed(values, same).state is FindingLevel.WORKS
     for given, words in (
         (keys("autumn", b"1", provider)[1], "lacks their key"),
         (keys("spring", b"2", provider)[1], "with the key that they name"),
@@ -120,7 +126,7 @@ def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_delet
         assert f"{provider} spring" in finding.cause
         assert finding.steps[0].text.startswith("Do not delete")
     without = diagnosed(values)
-    assert without.state is State.WORKS
+    assert without.state is FindingLevel.WORKS
     assert without.unknown == (
         f"Whether 900 values encrypted by {provider} spring can be read: give --encryption-config.",
     )
@@ -129,16 +135,16 @@ def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_delet
 def test_a_plain_value_needs_the_identity_provider(keys):
     assert "no identity provider" in diagnosed({SECRET: WRITTEN}, keys("a")[1]).findings[0].summary
     with_identity = keys("a", b"1", "aescbc", {"identity": {}})[1]
-    assert diagnosed({SECRET: WRITTEN}, with_identity).state is State.WORKS
+    assert diagnosed({SECRET: WRITTEN}, with_identity).state is FindingLevel.WORKS
 
 
 def test_kms_v1_values_are_not_called_lost_because_they_were_not_tried(keys):
     diagnosis = diagnosed({SECRET: b"k8s:enc:kms:v1:vault:" + bytes(50)}, keys("a")[1])
-    assert diagnosis.state is State.WORKS
+    assert diagnosis.state is FindingLevel.WORKS
     assert "--decrypt-kms" in diagnosis.unknown[0]
 
 
 def test_a_sample_gives_a_lower_bound_and_says_what_it_has_not_seen():
-    diagnosis = diagnosed({POD: b""}, estimated=True)
+    diagnosis = diagnosed({POD: b""}, live_bytes_are_sampled=True)
     assert diagnosis.findings[0].summary.startswith("at least 1 value is damaged")
     assert "outside the sample" in diagnosis.unknown[0]

@@ -6,15 +6,15 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.measuring.in_etcd import with_deletion_in_etcd
 from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL
 from tests.unit.storage.fake_etcd import FakeEtcd
 
-EVENTS = Evidence("events", "ci", "", "cron")
-REPORTS = Evidence("reports.example.com", "ci", "", "scanner")
+EVENTS = ObjectGroup("events", "ci", "", "cron")
+REPORTS = ObjectGroup("reports.example.com", "ci", "", "scanner")
 DEFINITION = "apiextensions.k8s.io/customresourcedefinitions/reports.example.com"
 DEFINED = {DEFINITION: {"spec": {"names": {"kind": "Report"}, "scope": "Namespaced"}}}
 
@@ -28,7 +28,7 @@ async def examined(most, objects, alarms=FULL):
     for key, fields in objects.items():
         obj = {"apiVersion": "v1", "kind": "Any", "metadata": {"name": key}} | fields
         etcd.write(f"/registry/{key}".encode(), json.dumps(obj, default=before_now).encode())
-    facts = Facts(members=(), alarms=alarms, largest=(most,))
+    facts = DiagnosisFacts(members=(), alarms=alarms, largest_groups=(most,))
     return await with_deletion_in_etcd(facts, etcd, ObjectReader(Keyspace()))
 
 
@@ -79,10 +79,10 @@ async def test_a_custom_resource_stays_with_its_hooks(objects, is_deletable):
 @pytest.mark.parametrize(
     ("most", "prefix"),
     [
-        (Evidence("pods", kin=Subgroup(90, finished_phases=("Failed",))), "/registry"),
-        (Evidence("/tenant/events"), "/tenant"),
-        (Evidence("pods", kin=Subgroup(90, owner="Deployment/web")), None),
-        (Evidence("services"), None),
+        (ObjectGroup("pods", subgroup=Subgroup(90, finished_phases=("Failed",))), "/registry"),
+        (ObjectGroup("/tenant/events"), "/tenant"),
+        (ObjectGroup("pods", subgroup=Subgroup(90, owner="Deployment/web")), None),
+        (ObjectGroup("services"), None),
     ],
 )
 async def test_a_resource_is_deletable_below_its_own_prefix(most, prefix):

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.policies import policy_report
 from etcdmaint.diagnosis.remedies import cures
 from etcdmaint.health.compacted import NOT_COMPACTING_MESSAGE, UNCOMPACTED_MESSAGE
@@ -27,7 +27,7 @@ def report(minutes, generation=1, healthy="LastRunSucceeded", hint=""):
 def test_the_step_has_the_message_of_each_policy_with_its_age():
     reports = report(11), report(11, healthy="LastRunFailed")
     step = cures.defrag_policy_step(
-        Facts(members=(), defrag_policy="nightly", policy_reports=reports)
+        DiagnosisFacts(members=(), defrag_policy="nightly", policy_reports=reports)
     )
     lead = "EtcdDefragPolicy nightly, as of 11m ago:"
     assert step.text == f"{lead} It rests. {lead} Its run is over. It rests."

@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.api.connection import EtcdConnectionStatus
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts, State
+from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.diagnosis.measuring.reported import GROWS, TOO_LARGE, with_reported
 from etcdmaint.health.checks.checklist import run_checks
@@ -20,7 +20,7 @@ from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, diagnosed, member
 from tests.unit.health.surveys import FAST, SLOW, WELL, survey, took
 from tests.unit.storage.stores import Ranges
 
-FACTS = Facts(members=(member(size=1700, in_use=1700),))
+FACTS = DiagnosisFacts(members=(member(size=1700, in_use=1700),))
 REPORTS = [(b"/registry/example.com/reports/t%d/r-%d" % (n % 20, n), 40_000) for n in range(5000)]
 OTHERS = [
     (b"/registry/%b/a/%d" % (kind, n), 900) for kind in (b"configmaps", b"pods") for n in range(300)
@@ -59,14 +59,14 @@ def size(values):
 async def test_what_was_read_by_the_deadline_is_kept():
     real = size(REPORTS + OTHERS)
     cuts = [each async for each in cut_everywhere(REPORTS + OTHERS, int(1.05 * real))]
-    known = [facts.live is not None for facts, _ in cuts]
+    known = [facts.live_bytes is not None for facts, _ in cuts]
     assert known == sorted(known)
     assert 0 < known.index(True) < len(known) / 2
     assert "By what was read until then, live data takes" in cuts[known.index(True)][1]
     for facts, _ in cuts[known.index(True) :]:
-        assert facts.largest[0].place == "reports.example.com"
-        assert facts.live_range.least <= real <= facts.live_range.most
-    assert all(facts.live_range.least > 0.9 * real for facts, _ in cuts[-4:])
+        assert facts.largest_groups[0].location == "reports.example.com"
+        assert facts.live_bytes_range.least <= real <= facts.live_bytes_range.most
+    assert all(facts.live_bytes_range.least > 0.9 * real for facts, _ in cuts[-4:])
 
 
 async def test_one_slow_count_may_use_the_whole_deadline():
@@ -85,16 +85,16 @@ async def test_one_slow_count_may_use_the_whole_deadline():
     store = Slow(values)
     reader = ContentsReader(store, size(values), ObjectReader(Keyspace()), 10, [])
     facts = await reader.add_to(FACTS, None, None)
-    assert [each.resource for each in facts.largest[:1]] == ["events"]
+    assert [each.resource for each in facts.largest_groups[:1]] == ["events"]
     assert store.read_timeout == 5
 
 
 async def test_large_first_values_do_not_make_history_certain_to_be_live_data():
     values = [(b"/registry/configmaps/a/%05d" % n, 200_000 if n < 12 else 500) for n in range(9000)]
-    cuts = [facts async for facts, _ in cut_everywhere(values, 1700 * MIB) if facts.live]
-    cuts = [each for each in cuts if each.live_range.most >= 1700 * MIB]
+    cuts = [facts async for facts, _ in cut_everywhere(values, 1700 * MIB) if facts.live_bytes]
+    cuts = [each for each in cuts if each.live_bytes_range.most >= 1700 * MIB]
     assert cuts
-    assert max(each.live_range.least for each in cuts) < 170 * MIB
+    assert max(each.live_bytes_range.least for each in cuts) < 170 * MIB
 
 
 def status(minute):
@@ -125,30 +125,40 @@ def test_without_evidence_it_shows_what_the_operator_has_found(capsys):
 
 @pytest.mark.parametrize(("full_in", "lines"), [(None, 1), (300, 0)])
 def test_a_flood_of_the_operator_shows_only_if_the_watch_has_missed_it(full_in, lines):
-    facts = with_reported(replace(FACTS, live=MIB, old=0, full_in=full_in), status("07:58"), NOW)
-    assert (len(facts.reported), facts.flood_reported) == (lines, bool(lines))
+    facts = with_reported(
+        replace(FACTS, live_bytes=MIB, history_bytes=0, seconds_until_full=full_in),
+        status("07:58"),
+        NOW,
+    )
+    assert (len(facts.reported), facts.only_operator_sees_flood) == (lines, bool(lines))
 
 
 @pytest.mark.parametrize(
     ("minute", "facts", "writers"),
     [
-        ("07:58", {"rescuing": "It runs."}, ["syncer"]),
-        ("06:00", {"rescuing": "It runs."}, []),
-        ("07:58", {"rescuing": "It runs.", "rewritten": (EVENTS,)}, [EVENTS.writer]),
+        ("07:58", {"sign_of_running_rescue": "It runs."}, ["syncer"]),
+        ("06:00", {"sign_of_running_rescue": "It runs."}, []),
+        (
+            "07:58",
+            {"sign_of_running_rescue": "It runs.", "most_history_groups": (EVENTS,)},
+            [EVENTS.writer],
+        ),
         ("07:58", {}, []),
     ],
 )
 def test_a_recent_incident_names_the_writer_whose_history_a_rescue_drops(minute, facts, writers):
     found = with_reported(
-        replace(FACTS, alarms=FULL, live=MIB, old=0, **facts), status(minute), NOW
+        replace(FACTS, alarms=FULL, live_bytes=MIB, history_bytes=0, **facts), status(minute), NOW
     )
-    assert [each.writer for each in found.rewritten] == writers
+    assert [each.writer for each in found.most_history_groups] == writers
     assert len(found.reported) == (writers == ["syncer"])
 
 
 def of_disks(surveyed):
     checks = run_checks(surveyed)
-    return diagnosed(live=MIB, largest=(EVENTS,), checks=checks, slow_disk=slowest_disk(surveyed))
+    return diagnosed(
+        live_bytes=MIB, largest_groups=(EVENTS,), checks=checks, slow_disk=slowest_disk(surveyed)
+    )
 
 
 def test_slow_disks_are_one_finding_with_the_worst_figure_and_the_contents_still_show(capsys):
@@ -158,7 +168,7 @@ def test_slow_disks_are_one_finding_with_the_worst_figure_and_the_contents_still
         replace(surveyed, latest_scrape=replace(surveyed.latest_scrape, members=members))
     )
     (finding,) = found.findings
-    assert finding.state is State.AT_RISK
+    assert finding.state is FindingLevel.AT_RISK
     assert finding.summary.startswith("slow disk. m2: since its start")
     assert finding.summary.endswith(
         "20 fsyncs of the log took 300.0 ms on average, at least 20 of them over 10 ms. It also affects m1."
@@ -181,7 +191,7 @@ def test_slow_disks_are_one_finding_with_the_worst_figure_and_the_contents_still
 )
 def test_a_slow_disk_leads_only_while_it_is_slow(before, recent, leads):
     found = of_disks(survey(before={"wal_fsync": took(*before)}, wal_fsync=took(*before, *recent)))
-    assert found.state is (State.AT_RISK if leads else State.WORKS)
+    assert found.state is (FindingLevel.AT_RISK if leads else FindingLevel.WORKS)
     assert ("slow disk" in found.plan.parts[0].finding.summary) is leads
     assert found.plan.also == (() if leads else ("Also found: slow disk in the past.",))
 
@@ -193,7 +203,7 @@ def test_a_slow_disk_leads_only_while_it_is_slow(before, recent, leads):
 def test_a_slow_network_leads_only_while_it_is_slow(before, recent, leads):
     earlier = {"peer_round_trip": took(*before)}
     found = of_disks(survey(before=earlier, peer_round_trip=took(*before, *recent)))
-    assert found.state is (State.AT_RISK if leads else State.WORKS)
+    assert found.state is (FindingLevel.AT_RISK if leads else FindingLevel.WORKS)
     assert ("slow network" in found.plan.parts[0].finding.summary) is leads
     assert found.plan.also == (() if leads else ("Also found: slow network at times.",))
 

@@ -6,15 +6,15 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts, State
-from etcdmaint.diagnosis.findings.members import not_connected
+from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
+from etcdmaint.diagnosis.findings.members import connection_failure_finding
 from etcdmaint.diagnosis.measuring.examination import _judge_by_old_bytes
 from etcdmaint.diagnosis.model.pace import (
+    GrowthRates,
     GrowthSigns,
-    Pace,
     RetentionEstimate,
     TurnoverActivity,
-    pace_of,
+    estimate_growth_rates,
 )
 from etcdmaint.diagnosis.remedies import cures
 from etcdmaint.diagnosis.summary import ClusterSummary
@@ -34,22 +34,22 @@ def test_history_that_has_levelled_off_is_no_risk_at_any_point_of_its_round(ago,
     found, full_in, advice = seen(
         1.7, old, every=300, ago=ago, free=1020 - old, kubernetes=kubernetes
     )
-    assert (found.state, full_in, advice) == (State.WORKS, None, "")
+    assert (found.state, full_in, advice) == (FindingLevel.WORKS, None, "")
 
 
 def test_rounds_that_an_idle_etcd_has_skipped_do_not_lengthen_the_interval():
     found, full_in, _ = seen(10, 300, every=20, ago=10, free=100, count=12)
-    assert (found.state, full_in) == (State.WORKS, None)
+    assert (found.state, full_in) == (FindingLevel.WORKS, None)
 
 
 def test_an_etcd_that_does_not_tell_when_it_was_compacted_is_not_taken_for_uncompacted():
     found, full_in, _ = seen(1, 450, every=300, ago=150, free=150, timed=False)
-    assert (found.state, full_in) == (State.WORKS, None)
+    assert (found.state, full_in) == (FindingLevel.WORKS, None)
 
 
 def test_a_young_etcd_gets_no_deadline_and_is_told_which_retention_is_enough():
     found, full_in, _ = seen(5, 200, uptime=40)
-    assert (found.state, full_in) == (State.AT_RISK, None)
+    assert (found.state, full_in) == (FindingLevel.AT_RISK, None)
     assert "retention is 2m3s or less, and not 0." in found.plan.steps[0].warnings[0]
 
 
@@ -59,13 +59,13 @@ def test_a_long_retention_may_not_have_had_its_first_round():
 
 @pytest.mark.parametrize(("minutes", "doubt"), [(15, False), (180, True)])
 def test_the_writer_of_a_leak_is_named(minutes, doubt):
-    pace = Pace(1500 * MIB, 25 * MIB / minutes, 0, 0, RetentionEstimate(600, 600, ""))
+    pace = GrowthRates(1500 * MIB, 25 * MIB / minutes, 0, 0, RetentionEstimate(600, 600, ""))
     found = diagnosed(
         member(size=548, in_use=548),
-        live=540 * MIB,
-        pace=pace,
-        full_in=60.0 * minutes,
-        growing=(EVENTS,),
+        live_bytes=540 * MIB,
+        growth_rates=pace,
+        seconds_until_full=60.0 * minutes,
+        most_written_groups=(EVENTS,),
     )
     first = found.plan.steps[0]
     assert ("burst" in str(first.warnings), first.text[:16]) == (doubt, "Stop acme-scaler")
@@ -73,19 +73,19 @@ def test_the_writer_of_a_leak_is_named(minutes, doubt):
 
 def test_a_member_that_has_just_restarted_is_not_taken_for_uncompacted():
     found, full_in, _ = seen(10, 300, every=20, free=100, uptime=10)
-    assert (found.state, full_in) == (State.WORKS, None)
+    assert (found.state, full_in) == (FindingLevel.WORKS, None)
 
 
 def test_a_burst_between_two_compactions_gets_its_time_and_an_interval_that_fits():
     found, full_in, advice = seen(10, 300, every=300, ago=100, kubernetes=True)
-    assert (found.state, full_in) == (State.AT_RISK, pytest.approx(1248 / 10, rel=0.02))
+    assert (found.state, full_in) == (FindingLevel.AT_RISK, pytest.approx(1248 / 10, rel=0.02))
     assert "--etcd-compaction-interval=30s" in advice
     assert "Turn on quota protection" in advice
 
 
 def test_no_deadline_is_given_where_it_depends_on_what_the_next_compaction_leaves():
     found, full_in, _ = seen(4, 100, every=300, ago=200)
-    assert (found.state, full_in) == (State.AT_RISK, None)
+    assert (found.state, full_in) == (FindingLevel.AT_RISK, None)
     assert "4.0Mi a second, and it was compacted every 4m59s on" in found.findings[0].summary
 
 
@@ -101,14 +101,16 @@ def test_the_retention_and_the_quota_hold_the_history_of_that_rate(rate):
 
 
 def test_quota_protection_is_not_advised_where_it_is_on():
-    _, full_in, advice = seen(10, 300, every=300, ago=100, protected=True)
+    _, full_in, advice = seen(10, 300, every=300, ago=100, has_quota_protection=True)
     assert (full_in, "Turn on" in advice, "Check that it runs" in advice) == (None, False, True)
 
 
 @pytest.mark.parametrize("protected", [True, None], ids=["is on", "has run"])
 def test_beside_quota_protection_an_etcd_with_room_keeps_its_history_and_its_interval(protected):
-    found, _, advice = seen(10, 280, every=300, ago=20, kubernetes=True, protected=protected)
-    assert found.state is State.AT_RISK
+    found, _, advice = seen(
+        10, 280, every=300, ago=20, kubernetes=True, has_quota_protection=protected
+    )
+    assert found.state is FindingLevel.AT_RISK
     steps = found.plan.steps
     assert steps[0].text.startswith("Stop ")
     (compaction,) = (each for each in steps if "etcdmaint compact" in each.command)
@@ -122,14 +124,14 @@ def test_a_short_interval_is_not_offered_for_the_operator():
 
 
 def test_quota_protection_that_may_have_ended_is_advised_again():
-    found, _, advice = seen(10, 600, protected=None)
-    assert found.state is State.AT_RISK
+    found, _, advice = seen(10, 600, has_quota_protection=None)
+    assert found.state is FindingLevel.AT_RISK
     assert re.search("If it no longer runs, turn it on.*`etcdmaint protect ", advice)
 
 
 @pytest.mark.parametrize("policy", ["", "nightly"])
 def test_a_policy_is_advised_for_free_pages_unless_there_is_one(policy):
-    found = diagnosed(member(size=567, in_use=117), live=MIB, defrag_policy=policy)
+    found = diagnosed(member(size=567, in_use=117), live_bytes=MIB, defrag_policy=policy)
     assert ("connect --policy" in found.findings[0].steps[-1].text) is not bool(policy)
     # In a trial the policy makes dry runs, and `connect --policy` leaves it so.
     assert ("condition Active" if policy else "connect.mode=protect") in found.findings[0].steps[
@@ -145,8 +147,10 @@ def test_keys_that_were_written_once_are_no_history():
         (1, 20, (True, False)),
         (1, 900, (True, True)),
     ):
-        facts = Facts(
-            members=(member(size=live + old, in_use=live + old),), live=live * MIB, old=old * MIB
+        facts = DiagnosisFacts(
+            members=(member(size=live + old, in_use=live + old),),
+            live_bytes=live * MIB,
+            history_bytes=old * MIB,
         )
         assert ((judged := _judge_by_old_bytes(check, facts)).has_failed, judged.urgent) == told
 
@@ -154,13 +158,15 @@ def test_keys_that_were_written_once_are_no_history():
 @pytest.mark.parametrize(("voters", "learners"), [(2, 0), (2, 1), (3, 1), (4, 1)])
 def test_a_promotion_is_advised_only_where_it_gives_an_odd_number(voters, learners):
     members = [member()] * voters + [replace(member("l"), role="learner")] * learners
-    found = diagnosed(*members, live=MIB, checks=(CheckName.VOTERS.failed("so", urgent=False),))
+    found = diagnosed(
+        *members, live_bytes=MIB, checks=(CheckName.VOTERS.failed("so", urgent=False),)
+    )
     assert ("promote" in found.findings[0].steps[0].text) is bool(learners and voters % 2 == 0)
 
 
 def test_a_defragmentation_that_skips_the_learner_is_not_advised_for_it():
     learner = replace(member("l", 60, 2, quota=64), role="learner")
-    found = diagnosed(*[member(size=2, in_use=2, quota=64)] * 3, learner, live=MIB)
+    found = diagnosed(*[member(size=2, in_use=2, quota=64)] * 3, learner, live_bytes=MIB)
     assert "etcdutl defrag" in found.findings[0].steps[0].text
     assert [each.split()[1:3] for each in commands(found)] == [["defrag", "--member=l"]]
 
@@ -168,32 +174,42 @@ def test_a_defragmentation_that_skips_the_learner_is_not_advised_for_it():
 def test_restarts_under_nospace_point_to_the_probe():
     full = member(size=64, in_use=64, quota=64)
     for restarted in ((), ("m0",)):
-        steps = diagnosed(full, alarms=FULL, live=MIB, restarted=restarted).findings[0].steps
+        steps = (
+            diagnosed(full, alarms=FULL, live_bytes=MIB, just_restarted_members=restarted)
+            .findings[0]
+            .steps
+        )
         assert ("liveness probe" in str(steps)) is bool(restarted)
-        found = diagnosed(full, full, down("m2"), alarms=FULL, live=MIB, restarted=restarted)
+        found = diagnosed(
+            full, full, down("m2"), alarms=FULL, live_bytes=MIB, just_restarted_members=restarted
+        )
         assert ("rescue --accept-down" in str(commands(found))) is not bool(restarted)
 
 
 def test_a_rescue_does_not_wait_for_a_member_that_never_started():
     full = member(size=64, in_use=64, quota=64)
     unstarted = replace(down("m3"), role="unstarted")
-    found = diagnosed(full, full, unstarted, alarms=FULL, live=MIB, restarted=("m0",))
+    found = diagnosed(
+        full, full, unstarted, alarms=FULL, live_bytes=MIB, just_restarted_members=("m0",)
+    )
     assert "rescue --accept-down=m3" in str(commands(found))
     assert "waits for members that restart" not in str(found.findings)
 
 
 def test_steps_that_lose_data_need_more_than_a_timeout():
     hanging = RPCTimeout("no answer", endpoint="http://a:2379")
-    one_down = diagnosed(member(), member("m1"), down("m2"), majority=False)
-    led = diagnosed(member(), down("m1"), down("m2"), majority=False, has_leader=True)
+    one_down = diagnosed(member(), member("m1"), down("m2"), quorum_read_succeeded=False)
+    led = diagnosed(member(), down("m1"), down("m2"), quorum_read_succeeded=False, has_leader=True)
     for found in (
-        not_connected(hanging, leaderless=False, login=False, way=""),
-        not_connected(hanging, login=True, leaderless=False, way=""),
+        connection_failure_finding(hanging, leaderless=False, login=False, way=""),
+        connection_failure_finding(hanging, login=True, leaderless=False, way=""),
         one_down,
         led,
     ):
         assert "--force-new-cluster" not in str(found)
-    assert "--force-new-cluster" in str(diagnosed(member(), down("m1"), down("m2"), majority=False))
+    assert "--force-new-cluster" in str(
+        diagnosed(member(), down("m1"), down("m2"), quorum_read_succeeded=False)
+    )
 
 
 def test_new_keys_alone_leave_no_history():
@@ -205,8 +221,8 @@ def test_new_keys_alone_leave_no_history():
         now = TurnoverActivity(clock := Stopwatch(), ObjectReader(Keyspace()))
         now.add(KeyValue(b"/a/%d" % n, b"x" * 900, 1, n, n) for n in range(1, count))
         clock.seconds = 5.003
-        pace = pace_of(report, now, GrowthSigns())
-        assert pace.live_rate > 0 == pace.history_rate
+        pace = estimate_growth_rates(report, now, GrowthSigns())
+        assert pace.live_bytes_per_second > 0 == pace.history_bytes_per_second
 
 
 def watched(entries):
@@ -221,34 +237,39 @@ def watched(entries):
         for n, (key, size, version, lease) in enumerate(entries, 1)
     )
     clock.seconds = 5.0
-    return pace_of(report, now, GrowthSigns())
+    return estimate_growth_rates(report, now, GrowthSigns())
 
 
 @pytest.mark.parametrize("key", [b"/jobs/%d/result", b"/app/jobs/%d/result", b"app/jobs/%d/result"])
 def test_a_leak_with_a_folder_for_each_key_is_live_data(key):
     pace = watched((key % n, 10_000, 1, 0) for n in range(250))
-    assert pace.live_rate > 0 == pace.history_rate
+    assert pace.live_bytes_per_second > 0 == pace.history_bytes_per_second
 
 
 def test_folders_that_replace_each_other_are_no_leak():
     new = [(b"/m/1201/%d" % n, 10_000, 1, 0) for n in range(250)]
-    assert watched(new + [(b"/m/1151/%d" % n, 0, 0, 0) for n in range(250)]).live_rate == 0
+    assert (
+        watched(new + [(b"/m/1151/%d" % n, 0, 0, 0) for n in range(250)]).live_bytes_per_second == 0
+    )
 
 
 @pytest.mark.parametrize(("size", "fills"), [(800, False), (20_000, True)])
 def test_events_count_only_if_they_alone_fill_etcd_before_they_expire(size, fills):
     churn = [(b"/registry/pods/a/b", 10_000, 2, 0)] * 450
     events = [(b"/registry/events/a/%d" % n, size, 1, 7) for n in range(250)]
-    assert (watched(churn + events).live_rate > 0) is fills
+    assert (watched(churn + events).live_bytes_per_second > 0) is fills
 
 
 def test_an_api_server_that_has_held_no_round_is_not_expected_to_compact():
-    assert seen(1.2, 1056, uptime=880, kubernetes=True, rounds=0)[0].state is State.AT_RISK
-    assert seen(1.2, 600, uptime=500, kubernetes=True, rounds=1)[0].state is State.WORKS
+    assert seen(1.2, 1056, uptime=880, kubernetes=True, rounds=0)[0].state is FindingLevel.AT_RISK
+    assert seen(1.2, 600, uptime=500, kubernetes=True, rounds=1)[0].state is FindingLevel.WORKS
 
 
 def test_a_shorter_retention_is_kept_also_where_the_keys_were_not_counted():
-    assert "this or less already" in cures.regular_compaction_step(Facts(members=(member(),))).text
+    assert (
+        "this or less already"
+        in cures.regular_compaction_step(DiagnosisFacts(members=(member(),))).text
+    )
 
 
 def test_a_long_retention_that_fits_is_kept():
@@ -266,27 +287,33 @@ def test_a_shorter_setting_is_kept_where_a_full_etcd_has_stopped_compacting(kube
 
 
 def test_the_retention_does_not_drop_to_the_shortest_beside_much_live_data():
-    pace = Pace(
-        room=0, live_rate=0, history_rate=20_000, history=0, kept=RetentionEstimate(0, DAY, "")
+    pace = GrowthRates(
+        bytes_until_full=0,
+        live_bytes_per_second=0,
+        history_bytes_per_second=20_000,
+        history_bytes=0,
+        retention=RetentionEstimate(0, DAY, ""),
     )
-    facts = Facts(members=(member(),), live=1645 * MIB, pace=pace)
+    facts = DiagnosisFacts(members=(member(),), live_bytes=1645 * MIB, growth_rates=pace)
     assert "retention=5m." in cures.regular_compaction_step(facts).text
 
 
 def test_a_new_member_does_not_vote_before_it_runs():
-    found = diagnosed(member(), member(), live=MIB, checks=(CheckName.VOTERS.failed("so"),))
+    found = diagnosed(member(), member(), live_bytes=MIB, checks=(CheckName.VOTERS.failed("so"),))
     assert "member add --learner" in str(found)
 
 
 @pytest.mark.parametrize(("writes", "doubted"), [(2, True), (50, False)])
 def test_a_deadline_from_a_handful_of_writes_is_doubted_first(writes, doubted):
     """Either way, 1000 KiB of new objects in five seconds leave 45 minutes."""
-    pace = Pace(540 * MIB, 200 * 1024, 0, 5 * MIB, RetentionEstimate(300, 600, "", regular=True))
+    pace = GrowthRates(
+        540 * MIB, 200 * 1024, 0, 5 * MIB, RetentionEstimate(300, 600, "", is_regular=True)
+    )
     found = diagnosed(
-        member(size=1510, in_use=1505), live=1500 * MIB, old=5 * MIB, growing=(EVENTS,),
-        pace=pace, full_in=pace.full_in(600), writes_per_second=writes / 5,
+        member(size=1510, in_use=1505), live_bytes=1500 * MIB, history_bytes=5 * MIB, most_written_groups=(EVENTS,),
+        growth_rates=pace, seconds_until_full=pace.seconds_until_full(600), writes_per_second=writes / 5,
     )  # fmt: skip
-    assert found.state is State.AT_RISK
+    assert found.state is FindingLevel.AT_RISK
     assert ("short burst" in found.findings[0].steps[0].text) is doubted
 
 
@@ -302,7 +329,7 @@ def test_compactions_by_hand_are_not_taken_for_a_compactor(
         5, 5 * (left + ago), every=1, ago=ago, free=5 * free, uptime=after + ago, count=count,
         put=5 * (20 + ago), kubernetes=kubernetes, rounds=count, defragmented=1,
     )  # fmt: skip
-    assert found.state is State.AT_RISK
+    assert found.state is FindingLevel.AT_RISK
     assert f"its last compaction was {ago}s ago" in found.findings[0].summary
     assert (
         "--etcd-compaction-interval" if kubernetes else "--auto-compaction-retention="
@@ -318,7 +345,7 @@ def test_compactions_by_hand_hide_no_writer_that_needs_two_hours(uptime, count, 
         0.2, 13, every=1, ago=60, uptime=uptime, count=count, put=0.2 * uptime,
         kubernetes=kubernetes, rounds=count,
     )  # fmt: skip
-    assert found.state is State.AT_RISK
+    assert found.state is FindingLevel.AT_RISK
 
 
 @pytest.mark.parametrize("kubernetes", [False, True])
@@ -333,7 +360,7 @@ def test_a_compactor_is_seen_although_the_watched_writes_are_not_the_usual_ones(
         0.3, round(usual * every * (1 + phase)), every=every, ago=phase * every,
         put=usual * DAY, kubernetes=kubernetes,
     )  # fmt: skip
-    assert found.state is State.WORKS
+    assert found.state is FindingLevel.WORKS
 
 
 @pytest.mark.parametrize("count", [3, 288])
@@ -342,12 +369,12 @@ def test_revision_mode_leaves_next_to_nothing_and_is_a_compactor(ago, count):
     found, _, _ = seen(
         1, ago + 2, every=300, ago=ago, free=300 - ago, uptime=300 * count + ago + 3, count=count
     )
-    assert found.state is State.WORKS
+    assert found.state is FindingLevel.WORKS
 
 
 def test_a_compaction_by_hand_casts_no_doubt_on_an_api_server():
     found, _, _ = seen(1, 15, every=300, ago=10, uptime=1000, count=9, kubernetes=True)
-    assert found.state is State.WORKS
+    assert found.state is FindingLevel.WORKS
 
 
 @pytest.mark.parametrize(
@@ -359,25 +386,30 @@ def test_compactions_that_may_be_a_persons_are_said_to_be_in_doubt(after, count,
         3, 3 * (left + 40), every=1, ago=40, free=3 * free, uptime=after + 40, count=count,
         put=min(3 * after, 1700),
     )  # fmt: skip
-    assert found.state is State.AT_RISK
+    assert found.state is FindingLevel.AT_RISK
     assert "not known whether another follows" in found.findings[0].summary
     assert "a job or revision mode" in advice
 
 
 @pytest.mark.parametrize("count", [144, 250])
 def test_revision_mode_may_skip_idle_rounds(count):
-    assert seen(0.2, 31, every=300, ago=150, count=count, put=60 * count)[0].state is State.WORKS
+    assert (
+        seen(0.2, 31, every=300, ago=150, count=count, put=60 * count)[0].state
+        is FindingLevel.WORKS
+    )
 
 
 @pytest.mark.parametrize("every", [60, 600, 1800])
 def test_a_burst_hides_no_compactor_of_a_quiet_etcd(every):
     old = round(0.005 * every * 1.5) + 1
     found, _, _ = seen(0.15, old, every=every, ago=every / 2, uptime=3 * DAY, put=0.015 * DAY)
-    assert found.state is State.WORKS
+    assert found.state is FindingLevel.WORKS
 
 
 def test_a_job_that_keeps_the_file_steady_is_a_compactor():
-    assert seen(1, 12, every=60, ago=11, free=57, uptime=372, put=372)[0].state is State.WORKS
+    assert (
+        seen(1, 12, every=60, ago=11, free=57, uptime=372, put=372)[0].state is FindingLevel.WORKS
+    )
 
 
 @pytest.mark.parametrize(
@@ -392,6 +424,6 @@ def test_a_job_that_keeps_the_file_steady_is_a_compactor():
     ],
 )
 def test_the_advice_to_turn_on_protection_names_the_sizes_that_it_lacks(route, sentence):
-    facts = Facts(members=(member(),), **route)
+    facts = DiagnosisFacts(members=(member(),), **route)
     assert sentence not in cures._protection(facts).text
     assert sentence in cures._protection(replace(facts, unknown_sizes=("volume", "memory"))).text

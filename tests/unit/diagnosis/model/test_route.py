@@ -12,10 +12,10 @@ from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.cli.options import Kubernetes, ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Evidence, Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.findings.no_etcd import no_etcd_finding
 from etcdmaint.diagnosis.measuring.reported import with_reported
-from etcdmaint.diagnosis.model.pace import Pace
+from etcdmaint.diagnosis.model.pace import GrowthRates
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.identity import ClusterIdentity
 from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
@@ -24,19 +24,19 @@ from tests.unit.diagnosis.drawn import USUAL, WAYS
 
 OWN, ANOTHER, UNKNOWN = ClusterIdentity
 GUEST, REPORTS = "--kubeconfig=GUEST_KUBECONFIG", "reports.example.com"
-QUIET = Facts(
+QUIET = DiagnosisFacts(
     members=(member(size=1150, in_use=1120),),
-    live=1100 * MIB,
-    old=0,
-    largest=(Evidence(REPORTS, "billing", "", "scanner", 9000, 1000 * MIB, 90),),
-    brake_policy=True,
-    pace=Pace(900 * MIB, 0, 0, 0, USUAL),
+    live_bytes=1100 * MIB,
+    history_bytes=0,
+    largest_groups=(ObjectGroup(REPORTS, "billing", "", "scanner", 9000, 1000 * MIB, 90),),
+    has_brake_policy=True,
+    growth_rates=GrowthRates(900 * MIB, 0, 0, 0, USUAL),
 )
 
 
 def route(way, identity):
     members = (replace(member(), endpoint="https://a:2379"),)
-    return Facts(members=members, identity=identity, **WAYS[way]).route
+    return DiagnosisFacts(members=members, identity=identity, **WAYS[way]).command_builder
 
 
 @pytest.mark.parametrize(
@@ -64,8 +64,11 @@ def test_a_purge_in_etcd_is_led_only_to_etcd(way):
 
 def test_words_are_quoted_and_helm_has_its_own_flag():
     hosted = route("a connection", ANOTHER)
-    assert hosted.for_host("helm", "list", "a; b") == "helm list 'a; b' --kube-context=prod"
-    assert hosted.for_objects("helm", "list") == f"helm list {GUEST}"
+    assert (
+        hosted.command_for_host_cluster("helm", "list", "a; b")
+        == "helm list 'a; b' --kube-context=prod"
+    )
+    assert hosted.command_for_stored_cluster("helm", "list") == f"helm list {GUEST}"
 
 
 def test_without_an_etcd_a_deletion_goes_to_the_cluster_that_was_scanned():
@@ -81,7 +84,7 @@ def test_commands_get_the_installers_kubeconfig_that_was_compared_with_etcd(monk
     kubernetes = Kubernetes(otherwise="/admin.conf")
     connection = ConnectionOptions(Target(seeds=()), kubernetes=kubernetes, flags="--profile=k3s")
     compared, found = f"--kubeconfig={connection.named_kubernetes.kubeconfig}", joined(connection)
-    assert found.route.for_objects("kubectl") == f"kubectl {compared}"
+    assert found.command_builder.command_for_stored_cluster("kubectl") == f"kubectl {compared}"
     assert compared in found.command("storage", "purge", "pods")
 
 
@@ -121,12 +124,18 @@ def test_the_brake_goes_where_the_fields_say_and_is_the_only_one_on_the_screen()
 
 
 def test_a_bystander_that_rewrites_does_not_withhold_the_brake():
-    assert brakes(reported(replace(QUIET, rewriting=True), sentence(REPORTS, "sandbox", "scanner")))
+    assert brakes(
+        reported(
+            replace(QUIET, writes_are_mostly_updates=True), sentence(REPORTS, "sandbox", "scanner")
+        )
+    )
 
 
 def test_a_rescue_brakes_the_flood_and_its_writer_is_stopped():
-    full = replace(QUIET, members=(member(size=2048, in_use=2040),), live=2000 * MIB, alarms=FULL)
-    facts = reported(replace(full, pace=None), sentence(REPORTS, "sandbox", "importer"))
+    full = replace(
+        QUIET, members=(member(size=2048, in_use=2040),), live_bytes=2000 * MIB, alarms=FULL
+    )
+    facts = reported(replace(full, growth_rates=None), sentence(REPORTS, "sandbox", "importer"))
     (rescue,) = brakes(facts)
     assert "--brake-namespace=sandbox --brake-manager=importer" in rescue
     assert "Stop importer" in str(conclude(facts, 1.0).plan.steps)

@@ -12,7 +12,7 @@ import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts, Role
+from etcdmaint.diagnosis.facts import DiagnosisFacts, StepPurpose
 from etcdmaint.diagnosis.measuring import counts as evidence
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.diagnosis.measuring.examination import _judge_by_old_bytes
@@ -34,7 +34,7 @@ from tests.unit.storage.versioned_etcd import VersionedEtcd
 from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
 
 LARGE = bytes(3 * MIB // 2 - 1000)
-NOTHING = Facts(members=())
+NOTHING = DiagnosisFacts(members=())
 
 
 def member_with(workload):
@@ -63,8 +63,8 @@ def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0, known=NO
         facts = await reader.add_to(known, history, None)
         return SimpleNamespace(
             facts=facts,
-            rows=facts.rewritten,
-            largest=facts.largest,
+            rows=facts.most_history_groups,
+            largest=facts.largest_groups,
             unknown=" ".join(reader.unknown),
             seconds=now() - began,
         )
@@ -414,7 +414,7 @@ def test_many_small_writers_of_a_resource_are_added_up_and_no_smaller_client_is_
     ]
     assert rows[0].percent == pytest.approx(60, abs=3)
     assert str(rows[0]).endswith("20 objects, by many writers")
-    step = stop_writer_step(Facts(members=()), rows, Role.CURE)
+    step = stop_writer_step(DiagnosisFacts(members=()), rows, StepPurpose.CURE)
     assert step.text.startswith("Reduce the writes to leases.coordination.k8s.io/kube-node-lease")
 
 
@@ -442,7 +442,7 @@ def past_counts(member, delays=()):
 def test_the_sample_ends_if_its_counts_hold_up_writes(alarms, seconds, counted):
     member = member_with(two_writers())
     counts = past_counts(member, cycle([seconds]))
-    assert examine(member, known=Facts(members=(), alarms=alarms)).rows == ()
+    assert examine(member, known=DiagnosisFacts(members=(), alarms=alarms)).rows == ()
     assert len(counts) == counted
 
 
@@ -455,7 +455,12 @@ def test_delays_that_are_not_due_to_the_keys_do_not_end_the_sample():
 
 @pytest.mark.parametrize(
     ("quota", "known", "is_searched"),
-    [(64, {}, False), (30, {}, True), (64, {"never_compacted": 400}, True), (0, {}, True)],
+    [
+        (64, {}, False),
+        (30, {}, True),
+        (64, {"revisions_if_never_compacted": 400}, True),
+        (0, {}, True),
+    ],
     ids=["half full", "nearly full", "never compacted", "no quota"],
 )
 def test_deleted_keys_are_searched_for_only_if_a_finding_may_depend_on_them(
@@ -467,7 +472,7 @@ def test_deleted_keys_are_searched_for_only_if_a_finding_may_depend_on_them(
     write_and_delete(member, b"/shop/results", 50, bytes(100_000))
     counts = past_counts(member)
     report = diagnosing.member(size=27, in_use=27, quota=quota)
-    result = examine(member, known=Facts(members=(report,), **known))
+    result = examine(member, known=DiagnosisFacts(members=(report,), **known))
     assert (bool(counts), bool(result.rows), result.unknown) == (is_searched, is_searched, "")
 
 
@@ -506,7 +511,7 @@ def filled_to(share, member, **known):
         reclaimable=0,
         quota=int(size / share),
     )
-    return Facts(members=(report,), majority=True, **known)
+    return DiagnosisFacts(members=(report,), quorum_read_succeeded=True, **known)
 
 
 @pytest.mark.usefixtures("at_a_tenth")
@@ -554,7 +559,7 @@ def test_a_small_writer_is_not_named_for_a_burst_among_very_many_keys():
 def test_an_etcd_of_very_many_replaced_keys_that_was_never_compacted_is_at_risk():
     member = replaced(12_000, 10_000)
     member.compacted = 0
-    facts = examine(member, known=filled_to(0.7, member, never_compacted=10_000)).facts
+    facts = examine(member, known=filled_to(0.7, member, revisions_if_never_compacted=10_000)).facts
     assert "its history probably fills it" in conclude(facts, 1).findings[0].summary
 
 
@@ -563,7 +568,7 @@ def test_live_data_is_not_read_whole_among_keys_that_are_slow_to_pass():
     member = replaced(3000, 10_000)
     past_counts(member, cycle([1]))
     facts = examine(member, known=filled_to(0.85, member)).facts
-    assert facts.estimated
+    assert facts.live_bytes_are_sampled
     assert "may be old revisions of deleted keys" in conclude(facts, 1).findings[0].cause
 
 
@@ -604,7 +609,7 @@ def test_a_deletion_counts_for_the_writer_of_the_deleted_value():
     object_reader = ObjectReader(Keyspace())
     rounds = Rounds(Grouper(object_reader, GroupBy.WRITER))
     rounds.add([(value, 10), (deletion, 10)])
-    rows = evidence.of_old(
+    rows = evidence.most_history_groups_of(
         rounds.sample, rounds.bytes, object_reader, is_of_deletion=lambda _: False
     )
     assert [(each.writer, each.percent) for each in rows] == [("amber", 100)]

@@ -10,8 +10,8 @@ import pytest
 from etcdmaint.cli import console
 from etcdmaint.cli.diagnosis.report import conclude, without_connection
 from etcdmaint.cli.diagnosis.with_file import with_file
-from etcdmaint.diagnosis.facts import Evidence, Facts, State
-from etcdmaint.diagnosis.model.effects import Effect
+from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel, ObjectGroup
+from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.reachability import UnreachableReason
@@ -24,29 +24,29 @@ from etcdmaint.host.installers import INSTALLER_BY_PROFILE
 from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
 
 GIB = 1 << 30
-EVENTS = Evidence(
+EVENTS = ObjectGroup(
     "events", "batch", "", "node-maker", 9000, 1900 * MIB, 95, may_have_finalizers=False
 )
-REPORTS = Evidence("reports.example.com", "shop", "", "scanner", 9000, 1900 * MIB, 95)
-PRICES = Evidence("configmaps", "shop", "prices", "price-syncer", 1, 1500 * MIB, 99)
+REPORTS = ObjectGroup("reports.example.com", "shop", "", "scanner", 9000, 1900 * MIB, 95)
+PRICES = ObjectGroup("configmaps", "shop", "prices", "price-syncer", 1, 1500 * MIB, 99)
 CONTENTS = {
-    "events": {"live": 2030 * MIB, "old": 0, "largest": (EVENTS,)},
-    "reports": {"live": 2030 * MIB, "old": 0, "largest": (REPORTS,)},
-    "history": {"live": 500 * MIB, "old": 1530 * MIB, "rewritten": (PRICES,)},
+    "events": {"live_bytes": 2030 * MIB, "history_bytes": 0, "largest_groups": (EVENTS,)},
+    "reports": {"live_bytes": 2030 * MIB, "history_bytes": 0, "largest_groups": (REPORTS,)},
+    "history": {"live_bytes": 500 * MIB, "history_bytes": 1530 * MIB, "most_history_groups": (PRICES,)},
 }  # fmt: skip
 
 
 def file_of(profile="k3s", contents="events", servers=1, free=100 * GIB, size=2048):
     members = tuple(Member(n, f"server-{n}") for n in range(1, servers + 1))
-    return Facts(
+    return DiagnosisFacts(
         members=(member("db", size, size - 8),),
         alarms=FULL,
         file=MemberFiles(has_checksum=False, revision=9, members=members, release="3.6"),
-        directory_disk=MeasuredDisk(free, wal_bytes=400 * MIB),
+        data_directory_disk=MeasuredDisk(free, wal_bytes=400 * MIB),
         flags=f"--profile={profile}",
         profile=profile,
         installer=INSTALLER_BY_PROFILE.get(profile),
-        kubernetes=True,
+        is_kubernetes=True,
         deletable_in_etcd={"events": "/registry"},
         **CONTENTS[contents],
     )
@@ -64,7 +64,9 @@ SCREENS = {
     "k3s-full-of-events": file_of(),
     "three-k3s-servers-full-of-history": file_of(contents="history", servers=3),
     "rke2-on-a-tight-disk": file_of("rke2", "reports", free=GIB),
-    "talos-full-and-running": replace(file_of("talos", "reports"), file=None, directory_disk=None),
+    "talos-full-and-running": replace(
+        file_of("talos", "reports"), file=None, data_directory_disk=None
+    ),
     "kubeadm-full-and-down": file_of("kubeadm", servers=3),
 }
 
@@ -93,7 +95,7 @@ def test_a_file_is_full_within_etcds_largest_request(size, quota, expected):
 def test_a_quota_is_raised_only_as_far_as_the_disk_holds_the_file_twice(free, quota, lacks_room):
     facts = file_of(free=free * GIB)
     assert f"quota-backend-bytes={quota * MIB}]" in commands(facts)
-    assert (steps(facts)[0].source.effect is Effect.FREES_VOLUME) is lacks_room
+    assert (steps(facts)[0].source.effect is StepEffect.FREES_VOLUME) is lacks_room
 
 
 @pytest.mark.parametrize("free", [100, 6], ids=["roomy disk", "tight disk"])
@@ -120,7 +122,7 @@ def test_a_quota_that_was_raised_is_not_raised_again():
 
 def test_a_raised_quota_does_not_hide_a_tight_disk():
     facts = replace(file_of(free=GIB), members=(member("db", 2048, 2040, quota=4096),))
-    assert steps(facts)[0].source.effect is Effect.FREES_VOLUME
+    assert steps(facts)[0].source.effect is StepEffect.FREES_VOLUME
 
 
 def test_an_unknown_quota_is_no_room():
@@ -153,7 +155,7 @@ def test_what_is_not_disposable_is_only_shown():
 
 @pytest.mark.parametrize("profile", ["k3s", "rke2", "talos"])
 def test_a_running_etcd_gets_its_installers_words_too(profile):
-    first = steps(replace(file_of(profile, "reports"), file=None, directory_disk=None))[0]
+    first = steps(replace(file_of(profile, "reports"), file=None, data_directory_disk=None))[0]
     row = INSTALLER_BY_PROFILE[profile]
     assert row.describe_setting_quota(4 * GIB) in first.text
     assert (row.restart in first.notes[0], first.command) == (True, row.set_quota_command(4 * GIB))
@@ -161,23 +163,25 @@ def test_a_running_etcd_gets_its_installers_words_too(profile):
 
 def without_majority(profile):
     gone = (replace(down(name), unreachable=UnreachableReason.REFUSED) for name in ("m1", "m2"))
-    return Facts(
+    return DiagnosisFacts(
         members=(member(), *gone),
-        majority=False,
+        quorum_read_succeeded=False,
         profile=profile,
         installer=INSTALLER_BY_PROFILE.get(profile),
     )
 
 
 @pytest.mark.parametrize("profile", [*INSTALLER_BY_PROFILE, "k0s"])
-@pytest.mark.parametrize(("size", "state"), [(2048, State.READ_ONLY), (500, State.NO_MAJORITY)])
+@pytest.mark.parametrize(
+    ("size", "state"), [(2048, FindingLevel.READ_ONLY), (500, FindingLevel.NO_MAJORITY)]
+)
 def test_a_reset_is_offered_only_if_the_file_has_room(profile, size, state):
     asked = without_majority(profile)
     file = file_of(profile, servers=3, size=size)
-    file = file if state is State.READ_ONLY else replace(file, alarms=frozenset())
+    file = file if state is FindingLevel.READ_ONLY else replace(file, alarms=frozenset())
     found, _ = with_file(conclude(asked, 1.0), asked, file)
     offered = re.search("cluster-reset|force-new-cluster|snapshot restore", str(found.plan.steps))
-    assert (found.state, bool(offered)) == (state, state is State.NO_MAJORITY)
+    assert (found.state, bool(offered)) == (state, state is FindingLevel.NO_MAJORITY)
 
 
 @pytest.mark.parametrize("one_answers", [True, False])
@@ -187,9 +191,14 @@ def test_roots_file_is_given_back_before_a_reset_is_offered(one_answers):
     wrong = WrongOwner(Path("/etcd/member"), 997, 997, (Path("/etcd/member/snap/db"),), 0)
     files = replace(file.file, in_directory=True, wrong_owner=wrong)
     file = replace(file, alarms=frozenset(), file=files)
-    found, _ = with_file(conclude(asked, 1.0), asked if one_answers else Facts(members=()), file)
+    found, _ = with_file(
+        conclude(asked, 1.0), asked if one_answers else DiagnosisFacts(members=()), file
+    )
     first, *others = found.plan.steps
-    assert (found.state, first.command) == (State.NO_MAJORITY, "chown -R 997:997 /etcd/member")
+    assert (found.state, first.command) == (
+        FindingLevel.NO_MAJORITY,
+        "chown -R 997:997 /etcd/member",
+    )
     assert "member/snap/db belongs to root" in first.text
     assert first.command not in [each.command for each in others]
 
@@ -204,7 +213,7 @@ def test_no_reset_is_offered_once_the_first_of_three_full_servers_has_its_quota(
 
 
 def test_an_old_alarm_in_a_file_with_room_says_nothing_of_a_cluster_that_works():
-    asked = Facts(members=(member(), member("m1"), down("m2")), majority=True)
+    asked = DiagnosisFacts(members=(member(), member("m1"), down("m2")), quorum_read_succeeded=True)
     told = conclude(asked, 1.0)
     assert with_file(told, asked, file_of(servers=3, size=500))[0] is told
 
@@ -236,7 +245,7 @@ def beside_silence(file):
     silence = without_connection(
         MemberUnreachable("no answer"), 1.0, leaderless=False, login=False, way=""
     )
-    return with_file(silence, Facts(members=()), file)[0]
+    return with_file(silence, DiagnosisFacts(members=()), file)[0]
 
 
 def test_a_file_that_explains_no_outage_adds_no_step():
@@ -253,7 +262,7 @@ def test_the_file_of_a_removed_member_says_nothing_of_the_clusters_space():
     facts = replace(full, file=gone)
     for found in (conclude(facts, 1.0), beside_silence(facts)):
         assert "was removed" in str(found.findings)
-        assert found.state is not State.READ_ONLY
+        assert found.state is not FindingLevel.READ_ONLY
         assert not any(each.command for each in found.plan.steps)
 
 

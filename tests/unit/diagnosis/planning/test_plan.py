@@ -15,13 +15,20 @@ from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.step_groups import without_steps
-from etcdmaint.diagnosis.facts import Evidence, Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.facts import (
+    AdviceStep,
+    DiagnosisFacts,
+    Finding,
+    FindingLevel,
+    ObjectGroup,
+    StepPurpose,
+)
 from etcdmaint.diagnosis.measuring import counts as evidence
-from etcdmaint.diagnosis.model.calls import AdvisedCall, Verb
+from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
 from etcdmaint.diagnosis.model.growth import MemberGrowth
-from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
+from etcdmaint.diagnosis.model.pace import GrowthRates, RetentionEstimate, TurnoverActivity
 from etcdmaint.diagnosis.planning.plan import plan_of
-from etcdmaint.diagnosis.remedies.writers import next_fill_warning
+from etcdmaint.diagnosis.remedies.writers import describe_refill_risk
 from etcdmaint.etcd import offline_commands
 from etcdmaint.etcd.raft_log import RaftLog
 from etcdmaint.etcd.reachability import UnreachableReason
@@ -47,9 +54,9 @@ from tests.unit.health.volumes import volume
 
 ROOT = Path(__file__).parents[4]
 SCREENS = Path(__file__).with_name("screens")
-PRICES = Evidence("configmaps", "default", "prices", "price-syncer", 1, 1300 * MIB, 100)
-REPORTS = Evidence("reports.example.com", "shop", "", "scanner", 90_000, 1700 * MIB, 94)
-USUAL = RetentionEstimate(300, 600, "it is compacted about every 5m", regular=True)
+PRICES = ObjectGroup("configmaps", "default", "prices", "price-syncer", 1, 1300 * MIB, 100)
+REPORTS = ObjectGroup("reports.example.com", "shop", "", "scanner", 90_000, 1700 * MIB, 94)
+USUAL = RetentionEstimate(300, 600, "it is compacted about every 5m", is_regular=True)
 SLOW_DISK = CheckName.WAL_FSYNC.failed("etcd-1 takes 40 ms to sync its log", urgent=False)
 
 
@@ -67,11 +74,13 @@ def kubeadm(members, live, old=0, **facts):
         "flags": "--profile=kubeadm",
         "profile": "kubeadm",
         "installer": INSTALLER_BY_PROFILE.get(facts.get("profile", "kubeadm")),
-        "kubernetes": True,
-        "majority": True,
+        "is_kubernetes": True,
+        "quorum_read_succeeded": True,
         "identity": ClusterIdentity.OWN,
     }
-    return Facts(members=members, live=live * MIB, old=old * MIB, **known | facts)
+    return DiagnosisFacts(
+        members=members, live_bytes=live * MIB, history_bytes=old * MIB, **known | facts
+    )
 
 
 def files(**how):
@@ -80,29 +89,43 @@ def files(**how):
 
 def writes(rate, *, new):
     """So many MiB a second, of new keys or of history."""
-    pace = Pace(1500 * MIB, rate * MIB * new, rate * MIB * (not new), 0, USUAL)
-    facts = {"pace": pace, "bytes_per_second": rate * MIB, "rewriting": not new}
+    growth_rates = GrowthRates(1500 * MIB, rate * MIB * new, rate * MIB * (not new), 0, USUAL)
+    facts = {
+        "growth_rates": growth_rates,
+        "bytes_per_second": rate * MIB,
+        "writes_are_mostly_updates": not new,
+    }
     if new:
         facts |= {
-            "full_in": pace.full_in(0),
-            "full_by": "if as much is written as in these 5 seconds",
+            "seconds_until_full": growth_rates.seconds_until_full(0),
+            "forecast_basis": "if as much is written as in these 5 seconds",
         }
-    return facts | {"growing": (replace(REPORTS if new else PRICES, bytes=None),)}
+    return facts | {"most_written_groups": (replace(REPORTS if new else PRICES, bytes=None),)}
 
 
-HISTORY = kubeadm(three(2048, 1800), 500, 1300, alarms=FULL, rewritten=(PRICES,))
-LIVE = kubeadm(three(2048, 2000), 1990, alarms=FULL, largest=(REPORTS,))
-NEARLY = kubeadm(three(1800, 1790), 1780, largest=(REPORTS,), pace=Pace(258 * MIB, 0, 0, 0, USUAL))
+HISTORY = kubeadm(three(2048, 1800), 500, 1300, alarms=FULL, most_history_groups=(PRICES,))
+LIVE = kubeadm(three(2048, 2000), 1990, alarms=FULL, largest_groups=(REPORTS,))
+NEARLY = kubeadm(
+    three(1800, 1790),
+    1780,
+    largest_groups=(REPORTS,),
+    growth_rates=GrowthRates(258 * MIB, 0, 0, 0, USUAL),
+)
 ABSORBED = kubeadm(
-    three(1500, 900), 500, 400, protected=True, compacted_early_ago=40, **writes(8, new=False)
+    three(1500, 900),
+    500,
+    400,
+    has_quota_protection=True,
+    seconds_since_early_compaction=40,
+    **writes(8, new=False),
 )
 HELD = replace(NEARLY, undeletable=Undeletable(98, ("example.com/seal",)))
-RELEASES = Evidence("secrets", "shop", "", "helm", 4000, 1700 * MIB, 94)
-EVENTS = Evidence(
+RELEASES = ObjectGroup("secrets", "shop", "", "helm", 4000, 1700 * MIB, 94)
+EVENTS = ObjectGroup(
     "events", "batch", "", "node-maker", 2_000_000, 1900 * MIB, 95, may_have_finalizers=False
 )
 _EVICTED = Subgroup(99, "Deployment/web", ("Failed",), "web-6b8d7-", "shop")
-EVICTED = Evidence(
+EVICTED = ObjectGroup(
     "pods",
     "shop",
     "",
@@ -110,8 +133,8 @@ EVICTED = Evidence(
     128_000,
     1700 * MIB,
     95,
-    kin=_EVICTED,
-    disposal=DisposableShare(100),
+    subgroup=_EVICTED,
+    purge_sample=DisposableShare(100),
     may_have_finalizers=False,
 )
 WORKFLOWS = replace(
@@ -119,14 +142,16 @@ WORKFLOWS = replace(
     resource="workflows.argoproj.io",
     writer="workflow-controller",
     objects=20_000,
-    kin=Subgroup(99, "", ("Succeeded",), "import-", "shop"),
-    disposal=DisposableShare(100, "OpenAPI-Generator"),
-    runs=WorkflowRuns(ARGO, (Submitter("workflows.argoproj.io", manager="OpenAPI-Generator"),)),
+    subgroup=Subgroup(99, "", ("Succeeded",), "import-", "shop"),
+    purge_sample=DisposableShare(100, "OpenAPI-Generator"),
+    workflow_runs=WorkflowRuns(
+        ARGO, (Submitter("workflows.argoproj.io", manager="OpenAPI-Generator"),)
+    ),
 )
 _TRIGGERED = Submitter(
     "pipelineruns.tekton.dev", "EventListener", "github", "", "eventlistenersink"
 )
-TASK_RUNS = Evidence(
+TASK_RUNS = ObjectGroup(
     "taskruns.tekton.dev",
     "ci",
     "",
@@ -134,83 +159,83 @@ TASK_RUNS = Evidence(
     900,
     None,
     94,
-    runs=WorkflowRuns(TEKTON, (_TRIGGERED,)),
+    workflow_runs=WorkflowRuns(TEKTON, (_TRIGGERED,)),
 )
 SCENES = {
     "full-of-workflows": replace(
-        LIVE, largest=(WORKFLOWS,), deletable_in_etcd={WORKFLOWS.resource: "/registry"}
+        LIVE, largest_groups=(WORKFLOWS,), deletable_in_etcd={WORKFLOWS.resource: "/registry"}
     ),
     "little-room-beside-finished-runs": kubeadm(
-        three(1760, 1560), 1540, largest=(replace(WORKFLOWS, bytes=1400 * MIB),),
-        pace=Pace(288 * MIB, 0, 0, 0, USUAL),
+        three(1760, 1560), 1540, largest_groups=(replace(WORKFLOWS, bytes=1400 * MIB),),
+        growth_rates=GrowthRates(288 * MIB, 0, 0, 0, USUAL),
     ),
     "flood-of-task-runs": kubeadm(
-        three(560, 548), 540, brake_policy=True, **writes(3, new=True) | {"growing": (TASK_RUNS,)}
+        three(560, 548), 540, has_brake_policy=True, **writes(3, new=True) | {"most_written_groups": (TASK_RUNS,)}
     ),
     "healthy": kubeadm(
-        three(300, 260), 200, 60, writes_per_second=1.2, largest=(replace(REPORTS, bytes=188 * MIB),)
+        three(300, 260), 200, 60, writes_per_second=1.2, largest_groups=(replace(REPORTS, bytes=188 * MIB),)
     ),
     "free-pages-in-an-old-release": kubeadm(
         tuple(replace(each, version="3.5.21") for each in three(900, 260)), 200, 60,
         checks=(CheckName.KNOWN_DEFECTS.failed(find_hazards("3.5.21")[0][1], urgent=False),),
     ),
     "full-of-live-data-and-a-member-is-down": replace(LIVE, members=(*LIVE.members[:2], stopped("etcd-2"))),
-    "full-of-events": replace(LIVE, largest=(EVENTS,), deletable_in_etcd={"events": "/registry"}),
-    "full-of-evicted-pods": replace(LIVE, largest=(EVICTED,), deletable_in_etcd={"pods": "/registry"}),
+    "full-of-events": replace(LIVE, largest_groups=(EVENTS,), deletable_in_etcd={"events": "/registry"}),
+    "full-of-evicted-pods": replace(LIVE, largest_groups=(EVICTED,), deletable_in_etcd={"pods": "/registry"}),
     "evicted-pods-and-no-api-server": replace(
-        NEARLY, largest=(EVICTED,), deletable_in_etcd={"pods": "/registry"}, api_servers_down=True
+        NEARLY, largest_groups=(EVICTED,), deletable_in_etcd={"pods": "/registry"}, api_servers_down=True
     ),
-    "helm-history": replace(NEARLY, largest=(RELEASES,)),
+    "helm-history": replace(NEARLY, largest_groups=(RELEASES,)),
     "free-pages": kubeadm(three(900, 260), 200, 60),
     "history-of-a-calm-etcd": kubeadm(
-        three(100, 90), 20, 70, rewritten=(replace(PRICES, bytes=70 * MIB),),
-        largest=(replace(REPORTS, bytes=19 * MIB),),
+        three(100, 90), 20, 70, most_history_groups=(replace(PRICES, bytes=70 * MIB),),
+        largest_groups=(replace(REPORTS, bytes=19 * MIB),),
     ),
     "history-that-has-room": kubeadm(
-        three(1780, 1170), 10, 1160, kubernetes=False, profile="", flags="--endpoints=etcd-0:2379"
+        three(1780, 1170), 10, 1160, is_kubernetes=False, profile="", flags="--endpoints=etcd-0:2379"
     ),
     "full-and-never-compacted": kubeadm(
-        three(2048, 2048), 2, 90, kubernetes=False, profile="", flags="--endpoints=etcd-0:2379",
-        alarms=FULL, never_compacted=900_000,
+        three(2048, 2048), 2, 90, is_kubernetes=False, profile="", flags="--endpoints=etcd-0:2379",
+        alarms=FULL, revisions_if_never_compacted=900_000,
     ),
-    "full-of-history": replace(HISTORY, checks=(SLOW_DISK,), strays=("https://10.0.0.9:2379",)),
+    "full-of-history": replace(HISTORY, checks=(SLOW_DISK,), stray_endpoints=("https://10.0.0.9:2379",)),
     "full-and-a-member-is-down": replace(HISTORY, members=(*HISTORY.members[:2], stopped("etcd-2"))),
-    "full-during-a-rescue": replace(HISTORY, ticket_held=True, protected=True),
+    "full-during-a-rescue": replace(HISTORY, rescue_lock_is_held=True, has_quota_protection=True),
     "full-behind-a-backup": replace(
         HISTORY,
-        growth={"etcd-0": MemberGrowth(5, 0, 0, snapshot=True)},
+        growth={"etcd-0": MemberGrowth(5, 0, 0, is_sending_snapshot=True)},
         obstacles={
-            AdvisedCall(Verb.RESCUE): "The next command cannot begin now: etcd-0 is streaming a snapshot."
+            AdvisedCall(AdvisedCommand.RESCUE): "The next command cannot begin now: etcd-0 is streaming a snapshot."
         },
     ),
     "full-with-a-long-log": replace(
-        HISTORY, next_fill="member etcd-0 could fill its volume of 8Gi with its write-ahead log"
+        HISTORY, refill_risk="member etcd-0 could fill its volume of 8Gi with its write-ahead log"
     ),
-    "full-and-left-to-a-person": replace(HISTORY, held=True, protected=True),
+    "full-and-left-to-a-person": replace(HISTORY, protection_is_on_hold=True, has_quota_protection=True),
     "runaway-writer": kubeadm(three(900, 890), 500, 390, has_operator=True, **writes(3, new=False)),
-    "flood-into-free-pages": kubeadm(three(1700, 548), 540, brake_policy=True, **writes(3, new=True)),
-    "nothing-was-counted": replace(NEARLY, live=None, old=None, largest=()),
+    "flood-into-free-pages": kubeadm(three(1700, 548), 540, has_brake_policy=True, **writes(3, new=True)),
+    "nothing-was-counted": replace(NEARLY, live_bytes=None, history_bytes=None, largest_groups=()),
     "full-of-live-data": LIVE,
     "full-and-stopped": replace(
         LIVE, members=(replace(LIVE.members[0], alarms=tuple(FULL)),), file=files(), flags="", profile="",
         installer=None, run_flags=("--quota-backend-bytes=2147483648",),
     ),
     "no-majority": replace(
-        HISTORY, members=(HISTORY.members[0], stopped("etcd-1"), stopped("etcd-2")), majority=False,
+        HISTORY, members=(HISTORY.members[0], stopped("etcd-1"), stopped("etcd-2")), quorum_read_succeeded=False,
         unknown=("Who writes: no leader.",),
     ),
     "damaged": replace(
         HISTORY, alarms=frozenset(AlarmKind), armed_alarms=(ArmedAlarm(AlarmKind.CORRUPT, 3, "etcd-2"),)
     ),
-    "flood": kubeadm(three(560, 548), 540, brake_policy=True, **writes(3, new=True)),
-    "first-sync": kubeadm(three(22, 21), 20, brake_policy=True, **writes(0.4, new=True)),
+    "flood": kubeadm(three(560, 548), 540, has_brake_policy=True, **writes(3, new=True)),
+    "first-sync": kubeadm(three(22, 21), 20, has_brake_policy=True, **writes(0.4, new=True)),
     "absorbed-writer": ABSORBED,
     "held-by-a-finalizer": HELD,
     "definition-is-gone": replace(
         NEARLY, undeletable=Undeletable(orphaned=True, prefix="/registry/example.com/reports/")
     ),
-    "other-files": kubeadm((on(volume(free=12), 48, 16),), 15, other_files={"m0": 9000 * MIB}),
-    "log-elsewhere": Facts(members=(member("db"),), live=15 * MIB, old=0, file=files(in_directory=True)),
+    "other-files": kubeadm((on(volume(free=12), 48, 16),), 15, other_files_bytes={"m0": 9000 * MIB}),
+    "log-elsewhere": DiagnosisFacts(members=(member("db"),), live_bytes=15 * MIB, history_bytes=0, file=files(in_directory=True)),
 }  # fmt: skip
 # What the first numbered step says, and the command that must be on the first screen.
 FIRST = {
@@ -268,7 +293,7 @@ def test_the_output_is_the_one_that_was_reviewed(screen, name):
 
 def test_each_screen_in_the_manual_is_a_tested_one():
     """A line with only an ellipsis stands for any lines."""
-    states = "|".join(State)
+    states = "|".join(FindingLevel)
     pages = (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
     blocks = (block for page in pages for block in page.read_text().split("```")[1::2])
     shown = [found[0] for each in blocks if (found := re.search(f"(?ms)^({states}): .*", each))]
@@ -309,7 +334,7 @@ def test_no_command_for_pods_is_refused_or_reaches_the_hosting_cluster(name):
             assert not (
                 flag in command and re.search("purge(?!.*--in-etcd)|protect|brake", command)
             )
-        if "--auto-compaction-retention" in step.text and not facts.kubernetes:
+        if "--auto-compaction-retention" in step.text and not facts.is_kubernetes:
             assert any("needs old revisions" in text for each in steps for text in each.warnings)
         if re.match("kubectl|helm|etcdmaint (brake|storage purge(?!.*--in-etcd))", step.command):
             assert guest in step.command
@@ -319,7 +344,7 @@ def test_no_command_for_pods_is_refused_or_reaches_the_hosting_cluster(name):
 def test_nothing_says_works_of_an_etcd_that_takes_no_writes(screen):
     facts = SCENES["full-of-history"]
     found = conclude(facts, 1.0)
-    assert State.WORKS in {each.state for each in found.findings}
+    assert FindingLevel.WORKS in {each.state for each in found.findings}
     page = render(found, facts, datetime.now(UTC), of_file=False).partition("<body>")[2]
     assert "WORKS" not in screen(facts, wide=True) + page
     assert page.index("etcdmaint rescue") < page.index('class="bar"') < page.index("slow disk")
@@ -328,10 +353,17 @@ def test_nothing_says_works_of_an_etcd_that_takes_no_writes(screen):
 def test_another_findings_run_of_a_command_is_no_second_step():
     def finding(state, text):
         return Finding(
-            state, text, steps=(Step(text, "etcdmaint defrag", AdvisedCall(Verb.DEFRAG)),)
+            state,
+            text,
+            steps=(AdviceStep(text, "etcdmaint defrag", AdvisedCall(AdvisedCommand.DEFRAG)),),
         )
 
-    plan = plan_of([finding(State.AT_RISK, "Shrink it:"), finding(State.WORKS, "Give them back:")])
+    plan = plan_of(
+        [
+            finding(FindingLevel.AT_RISK, "Shrink it:"),
+            finding(FindingLevel.WORKS, "Give them back:"),
+        ]
+    )
     assert [each.text for each in plan.steps] == ["Shrink it:"]
 
 
@@ -342,14 +374,14 @@ def test_free_pages_get_no_second_defragmentation_after_that_of_a_nearly_full_fi
 
 
 def test_no_member_is_restarted_before_a_missing_one_is_back():
-    facts = replace(SCENES["full-and-a-member-is-down"], kubernetes=False)
+    facts = replace(SCENES["full-and-a-member-is-down"], is_kubernetes=False)
     texts = " ".join(each.text for each in conclude(facts, 1.0).plan.steps)
     assert texts.index("Start the member") < texts.index("restart the members one at a time")
 
 
 def test_under_damaged_there_is_no_other_plan():
     damaged, full = conclude(SCENES["damaged"], 1.0).plan.parts
-    assert (bool(damaged.sections), full.label, full.sections) == (True, State.READ_ONLY, ())
+    assert (bool(damaged.sections), full.label, full.sections) == (True, FindingLevel.READ_ONLY, ())
 
 
 @pytest.mark.parametrize("file", [None, files()], ids=["running", "stopped"])
@@ -363,8 +395,10 @@ def test_a_rescue_follows_a_larger_quota_also_where_the_quota_is_not_known(scree
 @pytest.mark.parametrize(("rate", "mebibytes"), [(2, 4096), (80, 5225)])
 def test_one_larger_quota_holds_both_the_live_data_and_its_history(screen, rate, mebibytes):
     """It is twice the present one, or such that 1780Mi and 30 s of history take 80 % of it."""
-    pace = Pace(258 * MIB, 0, rate * MIB, 0, USUAL)
-    text = screen(replace(NEARLY, **writes(rate, new=False) | {"pace": pace}), wide=True)
+    growth_rates = GrowthRates(258 * MIB, 0, rate * MIB, 0, USUAL)
+    text = screen(
+        replace(NEARLY, **writes(rate, new=False) | {"growth_rates": growth_rates}), wide=True
+    )
     assert re.findall(r"quota-backend-bytes\s+to\s+(\d+)", text) == [str(mebibytes * MIB)]
 
 
@@ -386,10 +420,10 @@ def test_where_flags_are_set_is_said_once_and_only_where_it_applies(screen, prof
 @pytest.mark.parametrize(
     ("size", "rate", "state"),
     [
-        (21, 0.4, State.BUSY),
-        (150, 0.4, State.BUSY),
-        (21, 3, State.AT_RISK),
-        (400, 0.4, State.AT_RISK),
+        (21, 0.4, FindingLevel.BUSY),
+        (150, 0.4, FindingLevel.BUSY),
+        (21, 3, FindingLevel.AT_RISK),
+        (400, 0.4, FindingLevel.AT_RISK),
     ],
 )
 def test_a_few_seconds_are_a_risk_only_in_a_flood_or_with_much_stored(size, rate, state):
@@ -398,7 +432,7 @@ def test_a_few_seconds_are_a_risk_only_in_a_flood_or_with_much_stored(size, rate
 
 @pytest.mark.parametrize(
     "change",
-    [{"compacted_early_ago": None}, {"compacted_early_ago": 7200}, {"protected": False}, {"alarms": FULL}],
+    [{"seconds_since_early_compaction": None}, {"seconds_since_early_compaction": 7200}, {"has_quota_protection": False}, {"alarms": FULL}],
 )  # fmt: skip
 def test_protection_is_said_to_absorb_only_while_it_does(screen, change):
     assert "absorbs" not in screen(replace(ABSORBED, **change))
@@ -414,7 +448,9 @@ def test_of_two_writers_within_one_second_neither_is_known_to_be_the_last(source
         return KeyValue(b"/registry/example.com/mills/shop/a", value, 2, 1, 2)
 
     old = [(revision(1), 10), (revision(second), 990)]
-    found = evidence.of_old(old, MIB, ObjectReader(Keyspace()), is_of_deletion=lambda _: False)
+    found = evidence.most_history_groups_of(
+        old, MIB, ObjectReader(Keyspace()), is_of_deletion=lambda _: False
+    )
     if source != "old revisions":
         now = TurnoverActivity(SystemClock(), ObjectReader(Keyspace()))
         for entry, number in old:
@@ -424,7 +460,9 @@ def test_of_two_writers_within_one_second_neither_is_known_to_be_the_last(source
 
 
 def test_both_writers_of_one_second_are_named_and_json_has_real_names(screen):
-    facts = replace(HISTORY, rewritten=(replace(PRICES, writer="red", other_writers=("blue",)),))
+    facts = replace(
+        HISTORY, most_history_groups=(replace(PRICES, writer="red", other_writers=("blue",)),)
+    )
     assert re.findall("(by|Stop) blue or red", screen(facts)) == ["by", "Stop"]
     told = conclude(facts, 1.0).document()["findings"][0]["evidence"][0]
     assert (told["writer"], told["otherWriters"]) == ("red", ["blue"])
@@ -432,9 +470,17 @@ def test_both_writers_of_one_second_are_named_and_json_has_real_names(screen):
 
 @pytest.mark.parametrize("rewriting", [True, False])
 def test_the_history_of_other_writers_does_not_displace_the_cure_for_live_data(rewriting):
-    pace = Pace(258 * MIB, 0, MIB, 0, RetentionEstimate(0, 600, "nothing has compacted it yet"))
+    pace = GrowthRates(
+        258 * MIB, 0, MIB, 0, RetentionEstimate(0, 600, "nothing has compacted it yet")
+    )
     steps = conclude(
-        replace(HELD, pace=pace, growing=(PRICES,), rewriting=rewriting), 1.0
+        replace(
+            HELD,
+            growth_rates=pace,
+            most_written_groups=(PRICES,),
+            writes_are_mostly_updates=rewriting,
+        ),
+        1.0,
     ).plan.steps
     assert "example.com/seal" in steps[0].text
     assert "Skip" not in str(steps)
@@ -443,8 +489,14 @@ def test_the_history_of_other_writers_does_not_displace_the_cure_for_live_data(r
 
 @pytest.mark.parametrize("new", [True, False])
 def test_beside_much_live_data_only_a_present_writer_is_stopped(new):
-    pace = Pace(258 * MIB, MIB * new, MIB * (not new), 0, USUAL)
-    facts = replace(HELD, pace=pace, full_in=258.0, growing=(PRICES,), rewriting=not new)
+    pace = GrowthRates(258 * MIB, MIB * new, MIB * (not new), 0, USUAL)
+    facts = replace(
+        HELD,
+        growth_rates=pace,
+        seconds_until_full=258.0,
+        most_written_groups=(PRICES,),
+        writes_are_mostly_updates=not new,
+    )
     steps = conclude(facts, 1.0).plan.steps
     assert [each.text for each in steps if "Stop" in each.text] == [steps[0].text]
     assert steps[0].text == "Stop price-syncer, or etcd fills up."
@@ -459,7 +511,7 @@ def test_a_larger_quota_is_a_main_step_only_if_it_gains_an_hour(screen, rate, sh
 
 @pytest.mark.parametrize(("live", "told"), [(None, True), (MIB, False)])
 def test_api_servers_are_restarted_only_where_there_may_be_some(screen, live, told):
-    facts = replace(SCENES["no-majority"], kubernetes=False, live=live)
+    facts = replace(SCENES["no-majority"], is_kubernetes=False, live_bytes=live)
     assert ("restart the API servers" in screen(facts)) is told
 
 
@@ -490,13 +542,13 @@ def test_a_writer_is_stopped_before_the_rescue_only_if_its_log_may_not_fit(
     log = RaftLog(9 << 30, length << 30, length << 30)
     surveyed = survey({"version": "3.5.21"}, raft_log=log, quota=2 << 30)
     target = Target(seeds=(), memory_size=memory)
-    facts = replace(HISTORY, next_fill=next_fill_warning(surveyed, target, history))
+    facts = replace(HISTORY, refill_risk=describe_refill_risk(surveyed, target, history))
     step = conclude(facts, 1.0).plan.steps[0]
     assert ("Stop price-syncer first" in step.text, "rescue" in step.command) == (first, not first)
 
 
 def test_nobody_restarts_a_member_while_a_rescue_may_be_running():
-    steps = conclude(replace(LIVE, ticket_held=True), 1.0).plan.steps
+    steps = conclude(replace(LIVE, rescue_lock_is_held=True), 1.0).plan.steps
     assert ("Look again" in steps[0].text, "restart the members" in steps[1].text) == (True, True)
 
 
@@ -504,7 +556,9 @@ def test_nobody_restarts_a_member_while_a_rescue_may_be_running():
 @pytest.mark.parametrize("live", [1990, 1750], ids=["the cure", "a follow-up"])
 def test_a_member_is_started_before_a_restart_that_would_end_the_majority(others, needed, live):
     members = [replace(LIVE.members[0], name=f"m{n}", member_id=10 + n) for n in range(others)]
-    facts = replace(LIVE, members=(*members, stopped("etcd-2")), live=live * MIB, old=0)
+    facts = replace(
+        LIVE, members=(*members, stopped("etcd-2")), live_bytes=live * MIB, history_bytes=0
+    )
     steps = conclude(facts, 1.0).plan.steps
     start, restart = (
         next(each for each in steps if words in each.text)
@@ -547,7 +601,9 @@ def test_the_alternative_that_loses_nothing_comes_first(name):
 @pytest.mark.parametrize("why", ["", "member etcd-0 could fill its volume"])
 def test_nobody_is_told_to_stop_kubernetes_because_it_wrote_in_the_same_second(screen, why):
     tied = replace(PRICES, writer="argo", other_writers=("kube-controller-manager",))
-    assert "Stop argo or" not in screen(replace(HISTORY, rewritten=(tied,), next_fill=why))
+    assert "Stop argo or" not in screen(
+        replace(HISTORY, most_history_groups=(tied,), refill_risk=why)
+    )
 
 
 @pytest.mark.parametrize(("version", "helps"), [("3.5.21", True), ("3.6.4", False)])
@@ -563,21 +619,28 @@ def test_a_lower_snapshot_count_is_advised_only_where_it_frees_memory(screen, ve
 
 
 def test_a_dropped_step_takes_its_own_sentences_along_and_leaves_its_place_to_its_alternative():
-    roles = Role.WARNING, Role.FOLLOW_UP, Role.NOTE, Role.SEQUEL, Role.ALTERNATIVE, Role.NOTE
-    steps = [Step(str(number), role=role) for number, role in enumerate(roles)]
+    roles = (
+        StepPurpose.WARNING,
+        StepPurpose.FOLLOW_UP,
+        StepPurpose.NOTE,
+        StepPurpose.SEQUEL,
+        StepPurpose.ALTERNATIVE,
+        StepPurpose.NOTE,
+    )
+    steps = [AdviceStep(str(number), role=role) for number, role in enumerate(roles)]
     left = without_steps(steps, lambda each: each is steps[1])
-    assert left == (Step("4", role=Role.FOLLOW_UP), steps[5])
+    assert left == (AdviceStep("4", role=StepPurpose.FOLLOW_UP), steps[5])
 
 
 def test_a_flood_that_only_the_operator_has_seen_is_stopped(screen):
     told = ("The operator reports: reports.example.com in namespace shop, written by scanner.",)
-    text = screen(replace(NEARLY, flood_reported=True, reported=told, flood=REPORTS))
+    text = screen(replace(NEARLY, only_operator_sees_flood=True, reported=told, flood=REPORTS))
     assert ("1. Stop scanner" in text, "do not fill" in text) == (True, False)
 
 
 def test_no_history_is_dropped_for_new_keys_that_leave_a_day():
     found = conclude(kubeadm(three(400, 400), 200, 200, **writes(0.02, new=True)), 1.0)
-    assert (found.state, "etcdmaint compact" in str(found)) == (State.BUSY, False)
+    assert (found.state, "etcdmaint compact" in str(found)) == (FindingLevel.BUSY, False)
 
 
 @pytest.mark.parametrize(("percent", "purges"), [(100, True), (2, False)])
@@ -585,15 +648,17 @@ def test_where_a_defragmentation_suffices_only_disposable_runs_are_deleted_after
     percent, purges
 ):
     facts = SCENES["little-room-beside-finished-runs"]
-    runs = replace(facts.largest[0], disposal=DisposableShare(percent, "OpenAPI-Generator"))
-    first, *later = conclude(replace(facts, largest=(runs,)), 1.0).plan.steps
+    runs = replace(
+        facts.largest_groups[0], purge_sample=DisposableShare(percent, "OpenAPI-Generator")
+    )
+    first, *later = conclude(replace(facts, largest_groups=(runs,)), 1.0).plan.steps
     assert first.command.startswith("etcdmaint defrag")
     assert any("storage purge" in each.command for each in later) is purges
 
 
 def test_finished_runs_are_not_deleted_if_that_spares_no_larger_quota():
     few = replace(WORKFLOWS, bytes=60 * MIB)
-    facts = replace(SCENES["little-room-beside-finished-runs"], largest=(few,))
+    facts = replace(SCENES["little-room-beside-finished-runs"], largest_groups=(few,))
     assert not any("storage purge" in each.command for each in conclude(facts, 1.0).plan.steps)
 
 
@@ -605,8 +670,8 @@ def test_a_little_history_is_dropped_only_if_it_is_most_of_the_gain(screen, in_u
 
 def test_a_burst_is_called_short_only_in_its_first_minute(screen):
     def told(seconds):
-        pace = Pace(900 * MIB, 0, 9 * MIB, 9 * MIB * seconds, USUAL, burst=True)
-        seen = writes(9, new=False) | {"pace": pace, "full_in": 100.0}
+        growth_rates = GrowthRates(900 * MIB, 0, 9 * MIB, 9 * MIB * seconds, USUAL, is_burst=True)
+        seen = writes(9, new=False) | {"growth_rates": growth_rates, "seconds_until_full": 100.0}
         return "short burst" in screen(kubeadm(three(1148, 1148), 300, 9 * seconds, **seen))
 
     assert (told(20), told(90)) == (True, False)

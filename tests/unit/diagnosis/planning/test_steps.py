@@ -23,7 +23,7 @@ def counted(path, matches):
 
 def makes_a_step(node):
     called = (node.func, *node.args[:1]) if isinstance(node, ast.Call) else ()
-    return any(ast.unparse(each) in ("Step", "facts.step", "_prevention") for each in called)
+    return any(ast.unparse(each) in ("AdviceStep", "facts.step", "_prevention") for each in called)
 
 
 def test_every_step_of_diagnose_is_followed_or_has_a_reason():

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.diagnosis.facts import Evidence, Facts, Role
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup, StepPurpose
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.purge.candidates.disposal import disposable_share_by_references
 from etcdmaint.purge.candidates.kin import SampledObject, Subgroup
@@ -17,7 +17,7 @@ from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL, MIB, member
 from tests.unit.storage.versioned_etcd import VersionedEtcd
 
-NEARLY_FULL = Facts(members=(member(size=90, in_use=90, quota=100),), kubernetes=True)
+NEARLY_FULL = DiagnosisFacts(members=(member(size=90, in_use=90, quota=100),), is_kubernetes=True)
 OLD, NEW = range(41), range(100, 141)
 MANY, NEXT = range(1000, 2100), range(3000, 4100)
 
@@ -76,7 +76,13 @@ async def told(changes, key=b"/registry/a.io/reports/etl/r-%d", **facts):
     history = SimpleNamespace(compacted_revision=etcd.compacted, revision=etcd.revision)
     found = await reader.add_to(NEARLY_FULL, history, None)
     assert unknown == []
-    scaled = replace(NEARLY_FULL, live=MIB, old=89 * MIB, rewritten=found.rewritten, **facts)
+    scaled = replace(
+        NEARLY_FULL,
+        live_bytes=MIB,
+        history_bytes=89 * MIB,
+        most_history_groups=found.most_history_groups,
+        **facts,
+    )
     diagnosis = conclude(scaled, 1.0)
     return diagnosis.findings[0].cause, " ".join(each.text for each in diagnosis.plan.steps)
 
@@ -184,10 +190,16 @@ def test_old_requests_get_a_limit_and_their_few_certificates_are_named(
         sample, {definition: sample[0].deletion_metadata}, releases=None
     )
     kin = Subgroup(99, finished_phases=("Issued",), owner_api_group="cert-manager.io")
-    orders = Evidence("orders.acme.cert-manager.io", "web", "", "", 900, 44 * MIB, 49, kin=kin)
-    requests = replace(orders, resource="certificaterequests.cert-manager.io", disposal=disposal)
+    orders = ObjectGroup(
+        "orders.acme.cert-manager.io", "web", "", "", 900, 44 * MIB, 49, subgroup=kin
+    )
+    requests = replace(
+        orders, resource="certificaterequests.cert-manager.io", purge_sample=disposal
+    )
     largest = (orders, requests) if is_order_first else (requests, orders)
-    steps = conclude(replace(NEARLY_FULL, live=89 * MIB, old=0, largest=largest), 1.0).plan.steps
-    (text,) = (each.text for each in steps if each.role is Role.PREVENTION)
+    steps = conclude(
+        replace(NEARLY_FULL, live_bytes=89 * MIB, history_bytes=0, largest_groups=largest), 1.0
+    ).plan.steps
+    (text,) = (each.text for each in steps if each.role is StepPurpose.PREVENTION)
     assert "revisionHistoryLimit" in text
     assert ("are for web/c0, web/c1, web/c2." in text) is is_named

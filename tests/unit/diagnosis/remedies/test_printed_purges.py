@@ -12,7 +12,7 @@ import pytest
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts, Role
+from etcdmaint.diagnosis.facts import DiagnosisFacts, StepPurpose
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps
 from etcdmaint.storage.object_reader import ObjectReader
@@ -83,10 +83,10 @@ def printed_steps(plane, *, is_full):
     plane.etcd.nospace, plane.etcd.read_timeout, unknown = is_full, 5, []
     reader = ContentsReader(plane.etcd, plane.etcd.in_use, ObjectReader(Keyspace()), 10, unknown)
     members = (member(size=95, in_use=95, quota=100),)
-    facts = Facts(members=members, alarms=FULL if is_full else frozenset())
+    facts = DiagnosisFacts(members=members, alarms=FULL if is_full else frozenset())
     facts = plane.loop.run_until_complete(reader.add_to(facts, None, None))
     assert unknown == []
-    return deletion_steps(facts, facts.largest[0], Role.CURE, facts.live / 3)
+    return deletion_steps(facts, facts.largest_groups[0], StepPurpose.CURE, facts.live_bytes / 3)
 
 
 def run(plane, objects, words):

@@ -13,10 +13,10 @@ import pytest
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Evidence, Facts, Role
+from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup, StepPurpose
 from etcdmaint.diagnosis.measuring import counts as evidence
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
-from etcdmaint.diagnosis.model.pace import Pace, RetentionEstimate, TurnoverActivity
+from etcdmaint.diagnosis.model.pace import GrowthRates, RetentionEstimate, TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.identity import ClusterIdentity
 from etcdmaint.purge.candidates.kin import Subgroup
@@ -38,7 +38,9 @@ GROUPS = {
     "Pod": "",
 }
 OBJECT_READER = ObjectReader(Keyspace())
-FACTS = Facts(members=(member(size=100, in_use=100, quota=100),), identity=ClusterIdentity.OWN)
+FACTS = DiagnosisFacts(
+    members=(member(size=100, in_use=100, quota=100),), identity=ClusterIdentity.OWN
+)
 FLOOD = range(40)
 LEAVE = r" Leave (Argo|Tekton)'s controller running: it only runs what others submit\.$"
 
@@ -104,8 +106,14 @@ def examined(etcdmaint, monkeypatch):
         reader = ContentsReader(plane.etcd, plane.etcd.in_use, OBJECT_READER, 10, unknown)
         found = replace(FACTS, alarms=FULL, **facts)
         found = plane.loop.run_until_complete(reader.add_to(found, None, None))
-        largest = (replace(each, bytes=each.percent * MIB) for each in found.largest)
-        found = replace(found, live=99 * MIB, live_range=None, old=0, largest=tuple(largest))
+        largest = (replace(each, bytes=each.percent * MIB) for each in found.largest_groups)
+        found = replace(
+            found,
+            live_bytes=99 * MIB,
+            live_bytes_range=None,
+            history_bytes=0,
+            largest_groups=tuple(largest),
+        )
         if written:
             watch = TurnoverActivity(SystemClock(), OBJECT_READER)
             watch.add(written)
@@ -113,11 +121,13 @@ def examined(etcdmaint, monkeypatch):
                 found,
                 members=(member(size=30, in_use=30, quota=100),),
                 alarms=frozenset(),
-                live=29 * MIB,
-                growing=evidence.with_writers(found, watch).growing,
+                live_bytes=29 * MIB,
+                most_written_groups=evidence.with_writers(found, watch).most_written_groups,
                 bytes_per_second=MIB,
-                full_in=70.0,
-                pace=Pace(70 * MIB, MIB, 0, 0, RetentionEstimate(300, 600, "", regular=True)),
+                seconds_until_full=70.0,
+                growth_rates=GrowthRates(
+                    70 * MIB, MIB, 0, 0, RetentionEstimate(300, 600, "", is_regular=True)
+                ),
             )
         found = plane.loop.run_until_complete(reader.with_submitters(found))
         assert unknown == []
@@ -271,7 +281,7 @@ def test_the_setting_that_lasts_is_that_of_the_runs(examined, name, settings, is
         ]
     facts = examined(entries, () if is_full else entries[-len(FLOOD) :])
     (step,) = (each for each in steps_of(facts) if settings in each.text)
-    assert step.role is Role.PREVENTION
+    assert step.role is StepPurpose.PREVENTION
 
 
 @pytest.mark.parametrize(
@@ -283,7 +293,7 @@ def test_the_setting_that_lasts_is_that_of_the_runs(examined, name, settings, is
     ],
 )
 def test_also_before_a_rescue_that_may_not_be_repeated(examined, name, words):
-    facts = examined(FLOODS[name][0], next_fill="member m0 could fill its volume")
+    facts = examined(FLOODS[name][0], refill_risk="member m0 could fill its volume")
     assert steps_of(facts)[0].text.startswith(words)
 
 
@@ -299,14 +309,16 @@ def test_also_before_a_rescue_that_may_not_be_repeated(examined, name, words):
 )
 def test_a_brake_matches_the_request_that_creates_a_run(examined, name, brake):
     entries = FLOODS[name][0]
-    steps = steps_of(examined(entries, entries[-len(FLOOD) :], brake_policy=True))
+    steps = steps_of(examined(entries, entries[-len(FLOOD) :], has_brake_policy=True))
     assert steps[1].command == f"etcdmaint brake {brake}"
     assert "deny all new" in steps[1].text
 
 
 def test_a_brake_is_offered_although_each_new_run_is_written_several_times(examined):
     entries = flood(creator="importer")
-    facts = replace(examined(entries, entries, brake_policy=True), rewriting=True)
+    facts = replace(
+        examined(entries, entries, has_brake_policy=True), writes_are_mostly_updates=True
+    )
     assert (
         steps_of(facts)[1].command == f"etcdmaint brake {ARGO} --namespace=etl --manager=importer"
     )
@@ -316,8 +328,8 @@ def test_a_brake_is_offered_although_each_new_run_is_written_several_times(exami
     ("namespace", "manager"), [("etl", " --brake-manager=importer"), ("ml", "")]
 )
 def test_the_rescue_brakes_the_submitter_of_the_operators_flood(examined, namespace, manager):
-    reported = Evidence(ARGO, namespace, "", "workflow-controller", percent=99)
-    facts = replace(examined(flood(creator="importer"), brake_policy=True), flood=reported)
+    reported = ObjectGroup(ARGO, namespace, "", "workflow-controller", percent=99)
+    facts = replace(examined(flood(creator="importer"), has_brake_policy=True), flood=reported)
     (command,) = (each.command for each in steps_of(facts) if "--brake" in each.command)
     assert command == f"etcdmaint rescue --brake={ARGO} --brake-namespace={namespace}{manager}"
 
@@ -325,13 +337,13 @@ def test_the_rescue_brakes_the_submitter_of_the_operators_flood(examined, namesp
 @pytest.mark.parametrize("account", ["argo-server", "my-argo-workflows-server"])
 def test_argos_server_is_not_taken_for_its_client(examined, account):
     labels = {f"{ARGO}/creator": f"system-serviceaccount-argo-{account}"}
-    facts = examined(flood(creator="argo", labels=labels), kubernetes=True)
+    facts = examined(flood(creator="argo", labels=labels), is_kubernetes=True)
     assert stop_in(facts) == (
         "Find out who submits workflows in namespace etl through Argo's server, and stop that client, or "
         "etcd fills again. Leave Argo's controller and server running: they only run what others submit."
     )
     assert not any("RoleBinding" in note for each in steps_of(facts) for note in each.notes)
-    first = steps_of(replace(facts, next_fill="member m0 could fill its volume"))[0].text
+    first = steps_of(replace(facts, refill_risk="member m0 could fill its volume"))[0].text
     assert "through Argo's server, and stop that client, before the rescue." in first
     assert "RoleBinding" not in first
 
@@ -339,9 +351,9 @@ def test_argos_server_is_not_taken_for_its_client(examined, account):
 @pytest.mark.parametrize("next_fill", ["", "member m0 could fill its volume"])
 def test_a_third_client_that_wrote_stored_runs_last_is_named_too(examined, next_fill):
     entries = flood(creator="importer")
-    assert "wrote them last" not in stop_in(examined(entries, next_fill=next_fill))
+    assert "wrote them last" not in stop_in(examined(entries, refill_risk=next_fill))
     entries = touched(entries, "annotator", "metadata", "2027-01-01T09:00:00Z")
-    text = stop_in(examined(entries, next_fill=next_fill))
+    text = stop_in(examined(entries, refill_risk=next_fill))
     assert text.startswith(f"{CLIENT} importer")
     assert "If annotator, which wrote them last, makes them large, stop that instead." in text
 
@@ -373,7 +385,7 @@ RUNAWAYS = {
 @pytest.mark.parametrize("names", RUNAWAYS)
 def test_a_few_runs_that_make_most_pods_are_stopped_and_nothing_is_braked(examined, names, is_full):
     runs, pods = RUNAWAYS[names]
-    facts = examined(runs + pods, () if is_full else pods, brake_policy=True)
+    facts = examined(runs + pods, () if is_full else pods, has_brake_policy=True)
     assert f"Stop {names} in namespace etl from creating more pods" in stop_in(facts)
     assert not any("brake" in each.command for each in steps_of(facts))
 
@@ -386,7 +398,11 @@ def test_two_runs_that_are_rewritten_for_ever_are_not_blamed_on_their_submission
     runs = flood(creator="importer", writer=writer, is_over=False)[:2]
     old = [(each, 10) for each in runs * 50]
     assert stop_in(
-        with_history(*evidence.of_old(old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False))
+        with_history(
+            *evidence.most_history_groups_of(
+                old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False
+            )
+        )
     ).startswith(words)
 
 
@@ -400,11 +416,15 @@ def nearly_full(facts):
     return replace(
         facts,
         members=(member(size=85, in_use=85, quota=100),),
-        live=85 * MIB,
-        largest=tuple(replace(each, bytes=each.bytes * 85 // 100) for each in facts.largest),
+        live_bytes=85 * MIB,
+        largest_groups=tuple(
+            replace(each, bytes=each.bytes * 85 // 100) for each in facts.largest_groups
+        ),
         bytes_per_second=9000,
-        full_in=None,
-        pace=replace(facts.pace, room=15 * MIB, live_rate=0),
+        seconds_until_full=None,
+        growth_rates=replace(
+            facts.growth_rates, bytes_until_full=15 * MIB, live_bytes_per_second=0
+        ),
     )
 
 
@@ -430,7 +450,7 @@ def test_one_run_that_makes_all_pods_is_named_instead_of_its_submitter(examined)
     pods = [stored("Pod", f"p{n}", owner="Workflow/run-1", size=9000) for n in FLOOD]
     entries = flood(size=0, creator="importer") + pods
     for written in ((), pods):
-        facts = examined(entries, written, brake_policy=True)
+        facts = examined(entries, written, has_brake_policy=True)
         assert "Stop Workflow/run-1 in namespace etl from creating more pods" in stop_in(facts)
         assert not any("brake" in each.command for each in steps_of(facts))
 
@@ -439,25 +459,38 @@ def test_a_client_that_keeps_changing_its_one_run_is_stopped():
     run = stored("Workflow", "run-1", writer="importer")
     old = [(run._replace(value=run.value.replace(b"f:status", b"f:spec")), 1000)]
     text = stop_in(
-        with_history(*evidence.of_old(old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False))
+        with_history(
+            *evidence.most_history_groups_of(
+                old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False
+            )
+        )
     )
     assert text == "Stop importer, or etcd fills again."
 
 
 def test_other_pods_have_no_submitter(examined):
-    assert examined(pods_of("Job")).largest[0].runs is None
+    assert examined(pods_of("Job")).largest_groups[0].workflow_runs is None
 
 
 def with_history(*rewritten):
     return replace(
-        FACTS, alarms=FULL, live=10 * MIB, old=90 * MIB, rewritten=rewritten, kubernetes=True
+        FACTS,
+        alarms=FULL,
+        live_bytes=10 * MIB,
+        history_bytes=90 * MIB,
+        most_history_groups=rewritten,
+        is_kubernetes=True,
     )
 
 
 def test_runs_that_only_leave_history_are_slowed_down():
     old = [(each, 10) for each in flood(creator="importer", is_over=False)]
     text = stop_in(
-        with_history(*evidence.of_old(old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False))
+        with_history(
+            *evidence.most_history_groups_of(
+                old, 90 * MIB, OBJECT_READER, is_of_deletion=lambda _: False
+            )
+        )
     )
     assert text.startswith(
         "Slow down the client that creates workflows in namespace etl as importer,"
@@ -474,7 +507,7 @@ def test_runs_that_only_leave_history_are_slowed_down():
     ],
 )
 def test_without_a_sample_the_controller_is_known_by_its_name(resource, writer, is_left):
-    text = stop_in(with_history(Evidence(resource, "etl", "", writer, 500, 90 * MIB, 99)))
+    text = stop_in(with_history(ObjectGroup(resource, "etl", "", writer, 500, 90 * MIB, 99)))
     assert bool(re.search(f"{UNKNOWN}.*{LEAVE}", text)) is is_left
 
 
@@ -493,8 +526,15 @@ def test_without_a_sample_the_controller_is_known_by_its_name(resource, writer, 
 def test_cert_manager_is_left_running(owner, group, words):
     kin = Subgroup(99, owner, ("Issued",), owner_api_group=group)
     requests = "certificaterequests.cert-manager.io"
-    most = Evidence(requests, "etl", "", "cert-manager-issuer", 500, 98 * MIB, 99, kin=kin)
-    facts = replace(FACTS, alarms=FULL, live=99 * MIB, old=0, largest=(most,), kubernetes=True)
+    most = ObjectGroup(requests, "etl", "", "cert-manager-issuer", 500, 98 * MIB, 99, subgroup=kin)
+    facts = replace(
+        FACTS,
+        alarms=FULL,
+        live_bytes=99 * MIB,
+        history_bytes=0,
+        largest_groups=(most,),
+        is_kubernetes=True,
+    )
     (text,) = (each.text for each in steps_of(facts) if words in each.text)
     assert "Leave cert-manager running" in text
 
@@ -504,17 +544,23 @@ def test_what_goes_on_filling_etcd_is_stopped_before_a_purge(examined, is_delete
     entries = flood("PipelineRun", creator="eventlistenersink", labels=LISTENER)
     gone = [each._replace(value=b"", version=0) for each in entries]
     facts = nearly_full(examined(entries, gone if is_deleted_by_us else entries))
-    pace = Pace(15 * MIB, 0, MIB / 6, 0, RetentionEstimate(600, 600, ""))
-    texts = [each.text for each in steps_of(replace(facts, pace=pace, full_in=90.0))]
+    pace = GrowthRates(15 * MIB, 0, MIB / 6, 0, RetentionEstimate(600, 600, ""))
+    texts = [
+        each.text for each in steps_of(replace(facts, growth_rates=pace, seconds_until_full=90.0))
+    ]
     assert texts[0].startswith("Stop EventListener/github") is not is_deleted_by_us
     assert not any("(deleted)" in each for each in texts)
 
 
 def test_scattered_writes_that_leave_an_hour_wait_for_the_purge(examined):
     facts = nearly_full(examined(flood(creator="importer"), pods_of("Job")))
-    leases = (Evidence("leases", "", f"node-{n}", f"node-{n}", 1, None, 8) for n in range(3))
-    pace = replace(facts.pace, live_rate=15 * MIB / 4500)
-    steps = steps_of(replace(facts, growing=tuple(leases), pace=pace, full_in=4500.0))
+    leases = (ObjectGroup("leases", "", f"node-{n}", f"node-{n}", 1, None, 8) for n in range(3))
+    pace = replace(facts.growth_rates, live_bytes_per_second=15 * MIB / 4500)
+    steps = steps_of(
+        replace(
+            facts, most_written_groups=tuple(leases), growth_rates=pace, seconds_until_full=4500.0
+        )
+    )
     assert "storage purge" in steps[0].command
     assert any(each.text.startswith("Reduce the writes") for each in steps)
 
@@ -524,6 +570,6 @@ def test_names_stay_text(examined):
     entries = flood(
         creator=name, labels={f"{ARGO}/creator": name, "events.argoproj.io/sensor": [1]}
     )
-    stop, brake, *_ = steps_of(examined(entries, entries, brake_policy=True))
+    stop, brake, *_ = steps_of(examined(entries, entries, has_brake_policy=True))
     assert stop.text.startswith(rf"{CLIENT} a b; $(c) \x1b[2J,")
     assert shlex.split(brake.command)[-1] == r"--manager=a b; $(c) \x1b[2J"

@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compaction.manual import History
 from etcdmaint.diagnosis.findings.overload import loads_behind
-from etcdmaint.diagnosis.measuring.counts import of_summary
+from etcdmaint.diagnosis.measuring.counts import facts_from_summary
 from etcdmaint.diagnosis.summary import summarize
 from etcdmaint.errors import NoLeader, RPCTimeout
 from etcdmaint.etcd.metrics import LoadMetrics
@@ -27,9 +27,9 @@ from tests.unit.health.surveys import DAY, FAST, NOW, SLOW, loaded, survey, time
 
 
 def diagnosis_of(surveyed):
-    facts = of_summary(summarize(surveyed, {}, None, History(100, 50, 1, 50)))
+    facts = facts_from_summary(summarize(surveyed, {}, None, History(100, 50, 1, 50)))
     differences = surveyed.data.differences + surveyed.hash_comparison.differences
-    facts = replace(facts, live=MIB, differences=differences, loads=loads_behind(surveyed))
+    facts = replace(facts, live_bytes=MIB, differences=differences, loads=loads_behind(surveyed))
     return conclude(facts, 1.0)
 
 

@@ -62,7 +62,7 @@ def test_defragmentations_explain_no_change_of_leader_without_a_counted_transfer
     ("page", "snapshot"), [({}, False), (MISSES, None), (MISSES | {"snapshot_streams": 1}, True)]
 )
 def test_diagnose_does_not_rule_out_a_backup(page, snapshot):
-    assert growth_since(survey(**page), {}, 5)["m2"].snapshot is snapshot
+    assert growth_since(survey(**page), {}, 5)["m2"].is_sending_snapshot is snapshot
 
 
 @pytest.mark.parametrize("misses", [False, True])

@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.compaction.manual import History
 from etcdmaint.defrag.members import choose_transferee
 from etcdmaint.diagnosis.conclusions import findings_of
-from etcdmaint.diagnosis.measuring.counts import of_summary
+from etcdmaint.diagnosis.measuring.counts import facts_from_summary
 from etcdmaint.diagnosis.summary import summarize
 from etcdmaint.etcd.metrics import DurationHistogram, MemberMetrics, parse_metrics
 from etcdmaint.health.leadership.distance import distant_leader
@@ -105,7 +105,7 @@ def test_a_leader_is_distant_if_a_majority_reaches_another_voter_much_sooner(pla
 @pytest.mark.parametrize("slow_disk", [False, True])
 def test_diagnose_names_it_and_advises_a_transfer_unless_something_is_urgent(slow_disk):
     surveyed = survey(wal_fsync=took(*SLOW)) if slow_disk else survey()
-    facts = of_summary(summarize(surveyed, {}, None, History(100, 50, 1, 50)))
+    facts = facts_from_summary(summarize(surveyed, {}, None, History(100, 50, 1, 50)))
     found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1, reads=())
     finding = findings_of(replace(facts, distant_leader=found))[-1]
     assert finding.state == "WORKS"
@@ -115,7 +115,7 @@ def test_diagnose_names_it_and_advises_a_transfer_unless_something_is_urgent(slo
 
 
 def test_it_is_the_probable_cause_of_slow_reads_without_a_load():
-    facts = of_summary(summarize(timed(*[130] * 10), {}, None, History(100, 50, 1, 50)))
+    facts = facts_from_summary(summarize(timed(*[130] * 10), {}, None, History(100, 50, 1, 50)))
     found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1, reads=())
     (finding,) = findings_of(replace(facts, distant_leader=found))
     assert finding.state == "AT RISK"

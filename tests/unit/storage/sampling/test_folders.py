@@ -5,7 +5,7 @@ import random
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.facts import Facts
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring import inventory
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.storage.object_reader import ObjectReader
@@ -17,7 +17,7 @@ from tests.unit.storage.stores import Ranges, drawn_tree, packed
 
 async def diagnosed(store, in_use):
     reader = ContentsReader(store, in_use, ObjectReader(Keyspace()), 60, [])
-    return await reader.add_to(Facts(members=()), None, None), reader.unknown
+    return await reader.add_to(DiagnosisFacts(members=()), None, None), reader.unknown
 
 
 @pytest.fixture(autouse=True)
@@ -35,12 +35,12 @@ async def test_the_range_holds_or_says_that_it_does_not_know_and_each_number_of_
         real = packed(store)
         facts, unknown = await diagnosed(store, 2 * real)
         assert store.load["bytes"] < 20 << 20
-        least, _, most = facts.live_range
+        least, _, most = facts.live_bytes_range
         missed += [] if least <= real <= most else [seed]
         assert 0.98 * least <= real <= 1.02 * most
         unexplored += bool(unknown)
         assert most >= 2 * real or not unknown
-        for each in facts.largest:
+        for each in facts.largest_groups:
             assert each.objects == sum(key.startswith(each.resource.encode()) for key in store.keys)
     assert len(missed) <= max(seeds // 50, 1), missed
     assert 0 < unexplored <= seeds / 3
@@ -77,17 +77,23 @@ async def test_the_folder_with_most_bytes_is_named_whatever_sorts_before_it(fold
     jobs = [(b"%b%d" % (folder.encode(), n), 4000) for n in range(2000)]
     store = Ranges(jobs + [(key, 300) for key in others])
     facts, unknown = await diagnosed(store, 2 * packed(store))
-    assert (facts.largest[0].resource, facts.largest[0].objects, unknown) == (folder, 2000, [])
-    assert facts.live_range.least > 0.8 * packed(store)
+    assert (facts.largest_groups[0].resource, facts.largest_groups[0].objects, unknown) == (
+        folder,
+        2000,
+        [],
+    )
+    assert facts.live_bytes_range.least > 0.8 * packed(store)
 
 
 async def test_folders_that_are_not_told_apart_are_not_named():
     names = [bytes(97 + n // each % 26 for each in (1, 26)) for n in range(600)]
     store = Ranges((b"app/users/%b/%d" % (name, n), 900) for name in names for n in range(10))
     facts, unknown = await diagnosed(store, 10**8)
-    assert [(each.resource, each.objects) for each in facts.largest] == [("app/users/", 6000)]
-    assert (facts.live_range.most, "could not tell" in unknown[0]) == (10**8, True)
-    assert facts.live_range.least > 6000 * 900
+    assert [(each.resource, each.objects) for each in facts.largest_groups] == [
+        ("app/users/", 6000)
+    ]
+    assert (facts.live_bytes_range.most, "could not tell" in unknown[0]) == (10**8, True)
+    assert facts.live_bytes_range.least > 6000 * 900
     live = await sample_live(store, Keyspace(), keep_values=True)
     rows = [(row.name, row.total.values) for row in live.statistics(Keyspace())]
     assert all(values == 10 for name, values in rows if name.count("/") > 2), rows
@@ -98,7 +104,7 @@ def test_a_recount_that_is_cut_short_gives_a_folder_at_least_the_keys_that_it_ha
     monkeypatch.setattr(inventory, "_READ_SECONDS", 0.0025)
     store = FullMember((b"app/items/45%d/%d" % (n % 2, n), 900) for n in range(2000))
     facts, _ = timeless(diagnosed(store, packed(store) // 2))
-    assert str(facts.largest[0]).endswith("at least 2000 objects")
+    assert str(facts.largest_groups[0]).endswith("at least 2000 objects")
 
 
 async def test_the_folders_of_very_many_keys_are_not_counted_one_after_the_other(monkeypatch):
