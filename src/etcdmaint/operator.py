@@ -65,9 +65,9 @@ from etcdmaint.handlers.process.watch_guard import WatchGuard
 from etcdmaint.handlers.protection.ended_brakes import warn_of_ended_brakes
 from etcdmaint.handlers.protection.floods import ClusterFloods, ConnectionFloods
 from etcdmaint.handlers.protection.protectors import ClusterProtection, ConnectionProtection
-from etcdmaint.handlers.runtime.authority import Authority
+from etcdmaint.handlers.runtime.authority import CoexistenceGuard
 from etcdmaint.handlers.runtime.controller import Controller, watch_kind
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.handlers.runtime.failing import export_failures
 from etcdmaint.kube.auth.access import ApiAccess, load_access
 from etcdmaint.kube.client import KubeApi
@@ -78,11 +78,11 @@ from etcdmaint.kube.targets.probes import CONTROL_PLANE_NAMESPACE
 from etcdmaint.kube.targets.resolver import ClusterResolver
 from etcdmaint.observability import metrics
 from etcdmaint.observability.heartbeat import Heartbeat
-from etcdmaint.observability.http import Checks, application, serving
-from etcdmaint.observability.logging import LogFormat, configure
+from etcdmaint.observability.http import ProbeChecks, probes_and_metrics_app, serving
+from etcdmaint.observability.logging import LogFormat, configure_logging
 from etcdmaint.observability.observers import (
-    Defragmentations,
-    count_round,
+    DefragRunCounter,
+    count_compaction_round,
     count_rpc,
     observe_request,
 )
@@ -134,7 +134,7 @@ async def run_operator(options: OperatorOptions) -> int:
     Raises InvalidInput for an option that cannot be used.
     """
     level = logging.getLevelNamesMapping()[options.log_level.upper()]
-    configure(LogFormat(options.log_format), level=level)
+    configure_logging(LogFormat(options.log_format), level=level)
     if warning := short_deadline_warning(options.active_deadline):
         log.warning(warning)
     raise_file_limit()
@@ -155,7 +155,7 @@ async def run_operator(options: OperatorOptions) -> int:
     async with AsyncExitStack() as stack:
         operator = Operator(options, access, lease_timing, address_map)
         stack.push_async_callback(operator.close)
-        app = application(operator.live, operator.ready)
+        app = probes_and_metrics_app(operator.live, operator.ready)
         port = await stack.enter_async_context(serving(app, options.listen_address))
         log.info("serving probes and metrics", extra={"port": port, "version": _version()})
         return await operator.run()
@@ -165,13 +165,13 @@ class _Term:
     """Builds and connects the controllers that need the leader Lease, for one period of holding it.
 
     `begun` is False while the replica still waits for the Lease. `protections` are the controllers of quota
-    protection for EtcdConnections and for EtcdClusters, in this order. They and `deps.precedence`
+    protection for EtcdConnections and for EtcdClusters, in this order. They and `deps.rescue_priority`
     outlast the term, so each new term replaces the callbacks that the last one has set on them.
     """
 
     def __init__(
         self,
-        deps: Dependencies,
+        deps: ControllerDependencies,
         options: OperatorOptions,
         protections: tuple[ConnectionProtection, ClusterProtection],
         compactors: Compactors,
@@ -179,32 +179,37 @@ class _Term:
         deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
         self.defrags = DefragController(deps)
         # Lets a run ask whether early compaction is absorbing a burst in its cluster.
-        self.defrags.holds_burst = lambda key: any(each.holds_burst(key) for each in protections)
+        self.defrags.is_in_write_burst = lambda key: any(
+            each.is_in_write_burst(key) for each in protections
+        )
         # Policies create EtcdDefrags, by the measurements of EtcdConnections and EtcdClusters.
         policies = PolicyController(deps, self.defrags)
         cluster_args = (deps, compactors, policies, options.connection_intervals)
         connections = ConnectionController(*cluster_args)
         clusters = ClusterController(*cluster_args)
         # A policy needs to know whether its cluster exists or is paused.
-        policies.know_clusters(connections, clusters)
+        policies.follow_clusters(connections, clusters)
         # A finished run may have seen another quota, so the next measurement reads etcd's /metrics again.
-        policies.after_run += (connections.note_run, clusters.note_run)
+        policies.run_end_listeners += (connections.on_run_ended, clusters.on_run_ended)
         # Only for the metrics of runs, which need to know which clusters exist.
-        self.defrags.clusters = protections
+        self.defrags.cluster_controllers = protections
         # While the process lacks CPU time, the rescue of a full etcd goes before routine work.
         outages = Outages(protections, (connections, clusters), policies)
-        deps.precedence.is_rescuing = outages.is_rescuing
-        deps.precedence.is_urgent = outages.is_urgent
+        deps.rescue_priority.is_rescuing = outages.is_rescuing
+        deps.rescue_priority.is_urgent = outages.is_urgent
         # A member that is silent because the operator defragments it is not lost.
-        connections.is_in_turn = clusters.is_in_turn = lambda key, since, member_id: (
-            outages.may_rescue(key, since) or self.defrags.is_in_turn(key, since, member_id)
+        connections.may_have_defragmented = clusters.may_have_defragmented = (
+            lambda key, since, member_id: (
+                outages.may_have_rescued(key, since)
+                or self.defrags.may_have_defragmented(key, since, member_id)
+            )
         )
-        self.defrags.tell_connection = connections.note_probes
+        self.defrags.report_probes_unknown = connections.set_probes_unknown
         # `connections` writes the condition Protected. It gets it from `floods`, which adds floods and brakes
         # to the condition of quota protection. Both wake `connections` when their part changes.
         floods = ConnectionFloods(deps, protections[0])
         connections.protection = floods
-        protections[0].on_condition = floods.on_condition = connections.wake
+        protections[0].on_condition_changed = floods.on_condition_changed = connections.wake
         compression = CompressionController(
             deps,
             options.compression_intervals,
@@ -266,8 +271,8 @@ class Operator:
         self._handshakes = PendingHandshakes()
         self._build(address_map, lease_timing)
         self._heartbeat = Heartbeat(self._clock, self._note_lag)
-        self.live: Checks = {"loop": self._heartbeat}
-        self.ready: Checks = {"kubernetes": self._api_problem}
+        self.live: ProbeChecks = {"loop": self._heartbeat}
+        self.ready: ProbeChecks = {"kubernetes": self._api_problem}
 
     def _build(self, address_map: AddressMap, lease_timing: LeaseTiming) -> None:
         """Build the dependencies, the controllers that every replica runs, and the first term."""
@@ -276,7 +281,7 @@ class Operator:
         clock = self._clock
         self._events = EventSink(api, clock, instance=self._identity)
         resolver = ClusterResolver(api, clock)
-        self._deps = Dependencies(
+        self._deps = ControllerDependencies(
             api=api,
             clusters=TargetFinder(
                 api, address_map, _control_plane_namespaces(options), self._handshakes, clock=clock
@@ -284,7 +289,7 @@ class Operator:
             events=self._events,
             leadership=self._elector,
             # Decides whether to leave an object to Cozystack's etcd-operator, which may serve the same kinds.
-            authority=Authority(
+            coexistence=CoexistenceGuard(
                 api,
                 clock,
                 namespaces=options.namespaces,
@@ -296,17 +301,17 @@ class Operator:
             resolver=resolver,
             clock=clock,
             observer=count_rpc,
-            instrumentation=Defragmentations(),
+            instrumentation=DefragRunCounter(),
             timing=options.timing or Timing(deadline_floor=options.active_deadline),
             namespaces=options.namespaces,
-            list_interval=options.list_interval,
+            list_interval_seconds=options.list_interval,
             lease_timing=lease_timing,
         )
         self._protections = (
             ConnectionProtection(self._deps, options.connection_intervals),
             ClusterProtection(self._deps, options.connection_intervals),
         )
-        self._compactors = Compactors(clock, count_round)
+        self._compactors = Compactors(clock, count_compaction_round)
         contender_args = (self._deps, self._compactors, options.connection_intervals)
         self._contenders = ConnectionContenders(*contender_args), ClusterContenders(*contender_args)
         self._term = _Term(self._deps, options, self._protections, self._compactors)
@@ -315,7 +320,7 @@ class Operator:
     def _note_lag(self, seconds: float) -> None:
         """Record by how many seconds a heartbeat of the event loop was late."""
         metrics.EVENT_LOOP_LAG.observe(seconds)
-        self._deps.precedence.record_heartbeat(seconds)
+        self._deps.rescue_priority.record_heartbeat(seconds)
 
     def _controllers(self) -> tuple[Controller[Any], ...]:
         """Return the controllers that run now, and so get kopf's events."""
@@ -327,7 +332,7 @@ class Operator:
         for controller in (*self._protections, *self._term.controllers):
             controller.show_metrics()
         show_compactors(self._compactors)
-        export_failures((each.failing, len(tuple(each))) for each in self._controllers())
+        export_failures((each.failure_metrics, len(tuple(each))) for each in self._controllers())
 
     def _api_problem(self) -> str | None:
         """Return why the readiness probe fails, or None."""

@@ -225,7 +225,7 @@ def compressing(
             migration_object="kube-system/kube-etcd"
             if by_operator or options.get("controllers")
             else "",
-            compression_intervals={"interval": 1.0, "stuck": 3.0}
+            compression_intervals={"interval": 1.0, "migration_stuck_after": 3.0}
             if intervals is None
             else intervals,
         )

@@ -131,7 +131,7 @@ def operated(
             lease_namespace="sys",
             lease_name="x-etcdmaint",
             control_plane_namespaces=["default"],
-            compression_intervals={"interval": 1.0, "routes": 3600.0 if restarts else 10.0},
+            compression_intervals={"interval": 1.0, "route_check": 3600.0 if restarts else 10.0},
         ) as operator:
             yield Behind(cluster, gateway, plane, operator=operator)
             # An API server refuses requests until it has read the roles.

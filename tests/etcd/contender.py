@@ -13,11 +13,11 @@ from etcdmaint.compaction.compactor import Compactors, Participant
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
-from etcdmaint.observability.observers import count_round
+from etcdmaint.observability.observers import count_compaction_round
 
 
 async def main(url: str, interval: float) -> None:
-    compactors = Compactors(SystemClock(), count_round)
+    compactors = Compactors(SystemClock(), count_compaction_round)
     async with await ClusterClient.connect(
         Target(seeds=(Endpoint.parse(url),)), timeout=2.0
     ) as cluster:

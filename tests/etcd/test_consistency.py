@@ -16,7 +16,7 @@ from etcdmaint.compaction.compactor import Participant
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
-from etcdmaint.handlers.compaction.compactors import condition_of
+from etcdmaint.handlers.compaction.compactors import compacting_condition
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
 from etcdmaint.health.consistency import Comparison, compare_members
@@ -153,7 +153,7 @@ def test_nothing_is_changed_until_the_advice_is_followed(etcd_cluster_factory):
         async with await connect(cluster) as client, running() as (compactors, rounds):
             compactor = compactors.join(Participant(client, 2.0))
             await until(lambda: len(rounds) >= 2, "two rounds")
-            assert "etcd-2 differs" in condition_of(compactor.progress, "").message
+            assert "etcd-2 differs" in compacting_condition(compactor.progress, "").message
             assert [all_rpcs(cluster, rpc) for rpc in ("Compact", "Defragment", "MoveLeader")] == [
                 0
             ] * 3

@@ -18,7 +18,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames as compression_frames
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.observability import metrics
@@ -78,17 +78,17 @@ class Operator:
             "read_api_servers",
             lambda: ApiServerSet((ObservedApiServer("a", self.api.version),)),
         )
-        monkeypatch.setattr(CompressionController, "listed", True)
+        monkeypatch.setattr(CompressionController, "has_listed_all", True)
         events = SimpleNamespace(
             post=lambda _ref, _severity, reason, _text: self.events.append(reason)
         )
-        deps = Dependencies(
+        deps = ControllerDependencies(
             api=self.api,
             clusters=self,
             events=events,
             leadership=FakeLeadership(),
             clock=self.clock,
-            authority=None,
+            coexistence=None,
             **options,
         )
         intervals = CompressionIntervals()

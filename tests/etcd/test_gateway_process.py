@@ -208,7 +208,7 @@ async def test_a_value_that_does_not_survive_compression_is_reported_in_etcd(
     ):
         task = group.create_task(follower.run())
         await record(lambda each: each.policy_revision == revision)
-        assert values.request(b"/etcdserverpb.KV/Txn", write) == (write, 0)
+        assert values.compress_request(b"/etcdserverpb.KV/Txn", write) == (write, 0)
         assert (await record(lambda each: each.damaged_at)).damaged_at["configmaps"] >= begun
         task.cancel()
 

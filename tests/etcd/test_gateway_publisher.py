@@ -119,7 +119,7 @@ async def test_the_policy_of_another_cluster_is_never_touched(
     said, _ = await publisher.publish(client, "configmaps")
     assert (said.status, said.reason) == (False, "PolicyOwned")
     assert "has the UID theirs" in said.message
-    await publisher.withdraw(client)
+    await publisher.remove_policy(client)
     assert theirs is not None
     assert publisher.stored(etcd) == theirs
 
@@ -141,11 +141,11 @@ async def test_the_own_policy_is_withdrawn_and_that_below_another_prefix_stays(
     one, other = Publisher(monkeypatch), Publisher(monkeypatch, uid="theirs")
     for each in (one, other):
         await each.publish(client, "configmaps")
-    await one.withdraw(client)
+    await one.remove_policy(client)
     assert one.stored(etcd) is None
     assert other.stored(etcd) is not None
     # Also where there is nothing to withdraw.
-    await one.withdraw(client)
+    await one.remove_policy(client)
 
 
 async def test_what_another_client_writes_meanwhile_is_not_overwritten(
@@ -182,7 +182,7 @@ async def test_each_policy_has_a_fresh_lease_that_does_not_expire_and_none_is_le
         leases.append((await member.range(key)).kvs[0].lease)
         left = etcd.leader().gateway.post("/v3/lease/timetolive", {"ID": str(leases[-1])})["TTL"]
         assert int(left) > 280 * 365 * 86400
-    await publisher.withdraw(client)
+    await publisher.remove_policy(client)
     assert len(set(leases)) == 3
     for lease in leases:
         with pytest.raises(LeaseNotFound):

@@ -16,7 +16,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, identify
 from etcdmaint.errors import InvalidInput
 from etcdmaint.gateway.compressor import ValueTransformer
-from etcdmaint.gateway.messages import ANSWERS, CallFailed, unframed
+from etcdmaint.gateway.messages import VALUE_FIELDS_BY_METHOD, CallFailed, decompressed_pieces
 from etcdmaint.gateway.relay import Relay
 from etcdmaint.objects import decoding, json_form
 from tests.unit.compression.encryption.fuzzing import fuzz_one
@@ -81,9 +81,11 @@ def identification(value: bytes) -> str:
 def answer(value: bytes) -> str:
     """An answer of etcd's, whatever it holds: whole messages come out, or a refusal."""
     message, outcome = b"\0" + len(value).to_bytes(4, "big") + value, "refused"
-    for places in ANSWERS.values():
+    for places in VALUE_FIELDS_BY_METHOD.values():
         try:
-            out = b"".join(unframed(message, places, lambda stored, _: frame.decode(stored)))
+            out = b"".join(
+                decompressed_pieces(message, places, lambda stored, _: frame.decode(stored))
+            )
         except CallFailed:
             continue
         outcome = "untouched" if out == message else "changed"
@@ -119,7 +121,7 @@ async def _relay(value: bytes) -> str:
     outcome = "closed" if joined.closed.is_set() else "open"
     for stream in list(joined.client.streams.values()):
         joined.client.reset(stream, 8)
-    assert joined.buffered == 0
+    assert joined.buffered_bytes == 0
     joined.close("the end")
     await asyncio.sleep(0)
     return outcome

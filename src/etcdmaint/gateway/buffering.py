@@ -1,7 +1,7 @@
 """Collects whole gRPC messages from a stream for `relay`, and limits the memory that they take.
 
 A message that does not fit into its stream's flow-control window needs a *reservation* from the connection's
-`Budget`. Only then may the peer send the rest. So a connection holds what fits into the windows of its streams,
+`BufferBudget`. Only then may the peer send the rest. So a connection holds what fits into the windows of its streams,
 4 MiB of reservations, and one that is larger still.
 
 A message that has not moved for a second is *stalled*, and stops counting. Otherwise one unread stream would
@@ -17,9 +17,9 @@ from functools import partial
 from typing import Final
 
 from etcdmaint.gateway.http2 import Http2Connection, Stream
-from etcdmaint.gateway.messages import PREFIX
+from etcdmaint.gateway.messages import GRPC_PREFIX_BYTES
 
-HELD: Final = 4 << 20
+MAX_RESERVED_BYTES: Final = 4 << 20
 """The bytes that a connection may have reserved at a time, apart from one reservation that is larger."""
 STALLED_SECONDS: Final = 1.0
 
@@ -33,18 +33,18 @@ class Reservation:
 
     size: int
     allow: Callable[[int], None]
-    allowed: bool = False
+    is_granted: bool = False
     stalled: bool = False
     timer: asyncio.TimerHandle | None = None
     progress: Callable[[], object] | None = None
 
 
-class Budget:
+class BufferBudget:
     """Bounds the messages of a connection that do not fit into the window of their stream.
 
     Without a `loop`, no message ever counts as stalled.
 
-    A reservation first waits. Once it is granted (`allowed`), it counts as *small* (up to `HELD`) or as the one
+    A reservation first waits. Once it is granted (`is_granted`), it counts as *small* (up to `MAX_RESERVED_BYTES`) or as the one
     *large* one. If it stalls, it keeps its grant, but no longer blocks those that wait. `release` ends it in
     any of these states.
     """
@@ -56,7 +56,7 @@ class Budget:
         self._waiting: list[Reservation] = []
 
     @property
-    def held(self) -> int:
+    def reserved_bytes(self) -> int:
         """The bytes of all granted reservations."""
         return self._small + self._large + self._stalled
 
@@ -71,7 +71,7 @@ class Budget:
 
     def release(self, room: Reservation) -> int:
         """Give up a reservation. Return the bytes that were granted for it, or 0 if it was still waiting."""
-        if not room.allowed:
+        if not room.is_granted:
             self._waiting.remove(room)
             self._grant_waiting()
             return 0
@@ -99,7 +99,7 @@ class Budget:
         self._free(reservation)
 
     def _free(self, reservation: Reservation) -> None:
-        if reservation.size > HELD:
+        if reservation.size > MAX_RESERVED_BYTES:
             self._large = 0
         else:
             self._small -= reservation.size
@@ -109,18 +109,18 @@ class Budget:
         """Grant the waiting reservations that fit now, in their order."""
         full = False
         for reservation in tuple(self._waiting):
-            if reservation.size > HELD:
+            if reservation.size > MAX_RESERVED_BYTES:
                 if self._large:
                     continue
                 self._large = reservation.size
-            elif full or self._small + reservation.size > HELD:
+            elif full or self._small + reservation.size > MAX_RESERVED_BYTES:
                 # Later small ones must not overtake it, or it could wait for ever.
                 full = True
                 continue
             else:
                 self._small += reservation.size
             self._waiting.remove(reservation)
-            reservation.allowed = True
+            reservation.is_granted = True
             self._watch(reservation)
             reservation.allow(reservation.size)
 
@@ -130,8 +130,8 @@ class MessageReader:
 
     They are forwarded on the stream `onward`, whose progress shows that they are not stalled.
 
-    Call `add` for received data, `taken` once for each message that was sent on, and `close` at the end. A
-    message begins with `PREFIX` bytes: a flag, and four for its length.
+    Call `add` for received data, `on_message_forwarded` once for each message that was sent on, and `close` at the end. A
+    message begins with `GRPC_PREFIX_BYTES` bytes: a flag, and four for its length.
     """
 
     __slots__ = (
@@ -149,7 +149,7 @@ class MessageReader:
         self,
         connection: Http2Connection,
         stream: Stream,
-        budget: Budget,
+        budget: BufferBudget,
         onward: Stream,
     ) -> None:
         self._onward = onward
@@ -159,7 +159,7 @@ class MessageReader:
         # `_buffer` has the incomplete message. It must reach `_need` bytes: first the prefix, then the whole
         # message.
         self._buffer = bytearray()
-        self._need = PREFIX
+        self._need = GRPC_PREFIX_BYTES
         self._reservation: Reservation | None = None
         # The size and reservation of each complete message that has not been sent on, in their order.
         self._held: list[tuple[int, Reservation | None]] = []
@@ -169,8 +169,8 @@ class MessageReader:
         size = len(data)
         if (
             not self._buffer
-            and size >= PREFIX
-            and size == PREFIX + int.from_bytes(data[1:5], "big")
+            and size >= GRPC_PREFIX_BYTES
+            and size == GRPC_PREFIX_BYTES + int.from_bytes(data[1:5], "big")
         ):
             # The data is exactly one message, and needs no buffer.
             self._held.append((size, None))
@@ -179,14 +179,14 @@ class MessageReader:
         buffer += data
         messages: list[bytes | bytearray] = []
         while len(buffer) >= self._need:
-            need = PREFIX + int.from_bytes(buffer[1:5], "big")
+            need = GRPC_PREFIX_BYTES + int.from_bytes(buffer[1:5], "big")
             if len(buffer) < need:
                 self._need = need
                 # What the peer may not send yet: of 1 MiB, with 16 KiB received and 48 KiB of window left, that
                 # is 960 KiB.
                 missing = need - len(buffer) - self._stream.receive_window
                 if missing > 0:
-                    grant = partial(self._connection.grant, self._stream)
+                    grant = partial(self._connection.grant_window, self._stream)
                     self._reservation = self._budget.reserve(missing, grant, self._progress)
                 break
             # Most often nothing follows: a large message is not copied.
@@ -195,25 +195,25 @@ class MessageReader:
             messages.append(buffer)
             self._held.append((need, self._reservation))
             buffer = rest
-            self._need = PREFIX
+            self._need = GRPC_PREFIX_BYTES
             self._reservation = None
         self._buffer = buffer
         return messages
 
     def _progress(self) -> object:
-        # `turns` counts the pieces that were sent on the onward stream.
-        return len(self._buffer), len(self._held), self._onward.turns
+        # `sent_piece_count` counts the pieces that were sent on the onward stream.
+        return len(self._buffer), len(self._held), self._onward.sent_piece_count
 
-    def taken(self) -> None:
+    def on_message_forwarded(self) -> None:
         """Record that the oldest message was sent on: release its reservation, and let the peer send more."""
         if self._held:
             size, reservation = self._held.pop(0)
             if reservation is not None:
                 # The reserved bytes were granted on top of the stream's window, so they are not granted again.
                 size -= self._budget.release(reservation)
-            self._connection.taken(self._stream, size)
+            self._connection.on_bytes_forwarded(self._stream, size)
 
-    def rest(self) -> bytes:
+    def incomplete_message(self) -> bytes:
         """Return the received part of an incomplete message."""
         return bytes(self._buffer)
 

@@ -35,7 +35,7 @@ from etcdmaint.errors import EtcdError, FrameError, InvalidInput
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import EventKind, KeyValue
-from etcdmaint.gateway.messages import conditional, examine
+from etcdmaint.gateway.messages import parse_request, with_policy_condition
 from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
@@ -57,11 +57,11 @@ class ValueTransformer:
     """Compresses and decompresses values by the newest policy. `prefix` is the clients' `--etcd-prefix`."""
 
     def __init__(self, prefix: str, metrics: GatewayMetrics) -> None:
-        self.key = policy_key(prefix)
+        self.policy_key = policy_key(prefix)
         """The key of the policy."""
-        self.records = records_prefix(prefix)
+        self.records_prefix = records_prefix(prefix)
         """The prefix of the gateways' records."""
-        self.probes: dict[str, int] = {}
+        self.probe_counts: dict[str, int] = {}
         """How often each probe's key was asked for."""
         self.damaged_at: dict[str, int] = {}
         """By resource, the Unix time at which a value last did not survive compression."""
@@ -69,25 +69,29 @@ class ValueTransformer:
         """Set when the record of this gateway has to be written again."""
         self._prefix = prefix.encode()
         self._metrics = metrics
-        self.adopt(None, 0)
+        self.apply_policy(None, 0)
 
-    def adopt(self, policy: GatewayPolicy | None, revision: int, lease: int = 0) -> None:
+    def apply_policy(self, policy: GatewayPolicy | None, revision: int, lease: int = 0) -> None:
         """Apply the policy that was written at this revision, with this lease. None compresses nothing."""
-        self.revision = revision
+        self.policy_revision = revision
         self._lease = lease
         self._compress = frozenset(policy.compress if policy else ())
         rules = policy.policy if policy else Policy.absent()
         self._transformers = gateway_transformers(rules, self._prefix, self._metrics)
-        self._metrics.begin(resource_display_name(*selector) for selector in rules.selected)
+        self._metrics.start_series_at_zero(
+            resource_display_name(*selector) for selector in rules.selected
+        )
         self.record_changed.set()
 
-    def request(self, path: bytes, message: bytes | bytearray) -> tuple[bytes | bytearray, int]:
+    def compress_request(
+        self, path: bytes, message: bytes | bytearray
+    ) -> tuple[bytes | bytearray, int]:
         """Compress the puts of a request. Return the message to send, and a revision. Raises CallFailed.
 
         The revision is that of the policy, which etcd checks before it carries out the new message. It is 0 if
         the message is unchanged.
         """
-        request, puts, range_key = examine(path, message, self._transformers.keys.root)
+        request, puts, range_key = parse_request(path, message, self._transformers.keys.root)
         if range_key.endswith(_PROBE_END) and len(range_key) <= _LONGEST_PROBE:
             self._count_probe(range_key.decode("utf-8", "replace"))
         frames = [(put, frame) for put in puts if (frame := self._framed(put)) is not None]
@@ -95,23 +99,25 @@ class ValueTransformer:
             return message, 0
         for put, frame in frames:
             put.value = frame
-        return conditional(request, self.key, self.revision, self._lease), self.revision
+        return with_policy_condition(
+            request, self.policy_key, self.policy_revision, self._lease
+        ), self.policy_revision
 
-    def outdated(self, revision: int) -> None:
+    def drop_outdated_policy(self, revision: int) -> None:
         """Stop compressing until the next policy arrives, because etcd no longer has that of this revision."""
-        if revision == self.revision:
-            self.adopt(None, 0)
+        if revision == self.policy_revision:
+            self.apply_policy(None, 0)
 
-    def stored(self, value: bytes, key: bytes) -> bytes:
+    def decompress(self, value: bytes, key: bytes) -> bytes:
         """Return the plaintext of a frame. Raises FrameError."""
         transformer = self._transformers.for_key(key)
         return decode(value) if transformer is None else transformer.from_storage(value, key)[0]
 
     def _count_probe(self, key: str) -> None:
         # Move the key to the end, so that the oldest is dropped first.
-        self.probes[key] = self.probes.pop(key, 0) + 1
-        if len(self.probes) > _MAX_PROBES:
-            del self.probes[next(iter(self.probes))]
+        self.probe_counts[key] = self.probe_counts.pop(key, 0) + 1
+        if len(self.probe_counts) > _MAX_PROBES:
+            del self.probe_counts[next(iter(self.probe_counts))]
         self.record_changed.set()
 
     def _framed(self, put: Any) -> bytes | None:
@@ -125,7 +131,7 @@ class ValueTransformer:
         try:
             frame = verified_frame(transformer, put.value, put.key)
         except FrameError:
-            self._metrics.verified(transformer.resource, intact=False)
+            self._metrics.count_verified_value(transformer.resource, intact=False)
             self.damaged_at[transformer.resource] = int(time.time())
             self.record_changed.set()
             log.error(
@@ -134,24 +140,24 @@ class ValueTransformer:
             return None
         if frame is None:
             return None
-        self._metrics.verified(transformer.resource, intact=True)
+        self._metrics.count_verified_value(transformer.resource, intact=True)
         return frame if transformer.resource in self._compress else None
 
 
 class PolicyFollower:
-    """Gives `values` the newest policy in etcd, and writes the record of this gateway.
+    """Gives `transformer` the newest policy in etcd, and writes the record of this gateway.
 
     It asks one of `members` at a time; `connect` gives a client with the certificates as they are now.
     """
 
     def __init__(
         self,
-        values: ValueTransformer,
+        transformer: ValueTransformer,
         name: str,
         members: Sequence[Endpoint],
         connect: Callable[[Endpoint], MemberClient],
     ) -> None:
-        self._values = values
+        self._values = transformer
         self._name = name
         self._members = members
         self._connect = connect
@@ -181,7 +187,7 @@ class PolicyFollower:
 
     async def _follow(self, member: MemberClient) -> None:
         """Read the policy, and then apply each change until the watch ends."""
-        key = self._values.key
+        key = self._values.policy_key
         response = await member.range(key)
         self._take(response.kvs[0] if response.kvs else None)
         async with member.watch(key, start_revision=response.header.revision + 1) as batches:
@@ -204,20 +210,24 @@ class PolicyFollower:
                 # A gateway compresses nothing by a policy that it cannot read.
                 self.fault = str(error)
                 log.error("the policy in etcd cannot be used", extra={"why": str(error)})
-        if revision != self._values.revision:
+        if revision != self._values.policy_revision:
             policy_hash = policy.policy.hash if policy else "none"
             log.info("new policy", extra={"policy": policy_hash, "revision": revision})
-        self._values.adopt(policy, revision, lease)
+        self._values.apply_policy(policy, revision, lease)
 
     async def _report(self, member: MemberClient) -> None:
         """Write the record whenever it changes, and renew its lease. It expires after this process ends."""
         values = self._values
-        key = self._values.records + self._name.encode()
+        key = self._values.records_prefix + self._name.encode()
         lease, seconds = await member.lease_grant(_RECORD_SECONDS)
         while True:
             values.record_changed.clear()
             record = GatewayRecord(
-                self._name, __version__, values.revision, values.probes, values.damaged_at
+                self._name,
+                __version__,
+                values.policy_revision,
+                values.probe_counts,
+                values.damaged_at,
             )
             await member.put(key, record.render(), lease=lease)
             # Each probe changes the record, and an API server can be made to send any number. So limit the

@@ -17,7 +17,7 @@ from hpack.table import HeaderTable
 Header = tuple[bytes, bytes]
 Headers = tuple[Header, ...]
 
-MOST_HEADER_BYTES: Final = 1 << 16
+MAX_HEADER_BYTES: Final = 1 << 16
 
 _TABLE_BYTES: Final = 4096
 _ENTRY_OVERHEAD: Final = 32
@@ -73,7 +73,7 @@ class BlockDecoder:
                 size += len(header[0]) + len(header[1]) + _ENTRY_OVERHEAD
         except IndexError:
             raise HPACKDecodingError("a field is cut off, or not in the table") from None
-        if size > MOST_HEADER_BYTES:
+        if size > MAX_HEADER_BYTES:
             raise HPACKDecodingError("the headers are too long")
         headers = tuple(decoded)
         if len(headers) == end and len(self._cache) < _MAX_CACHED_BLOCKS:

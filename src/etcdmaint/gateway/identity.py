@@ -38,13 +38,13 @@ def certificate_name(pem: bytes) -> str | None:
     return str(names[-1].value) if names else ""
 
 
-def without_rights(headers: Headers) -> Headers:
+def with_invalid_token(headers: Headers) -> Headers:
     """Return the headers of a call that etcd is to refuse if its authentication is on."""
     return (*(each for each in headers if each[0].lower() not in _TOKEN_NAMES), _INVALID_TOKEN)
 
 
-def refusal(name: str, trailers: Headers) -> CallFailed | None:
-    """Return an error that explains why etcd has refused a call `without_rights`, or None if it has not."""
+def explain_invalid_token(name: str, trailers: Headers) -> CallFailed | None:
+    """Return an error that explains why etcd has refused a call `with_invalid_token`, or None if it has not."""
     if not dict(trailers).get(b"grpc-message", b"").endswith(b"invalid auth token"):
         return None
     return CallFailed(

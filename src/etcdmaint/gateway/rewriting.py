@@ -19,10 +19,10 @@ from etcdmaint.compression.frame import plaintext_length, varint
 from etcdmaint.compression.protobuf import FieldSpan, spans
 from etcdmaint.errors import ChecksumMismatch, FrameError
 
-Places = dict[int, "Places"]
+ValueFields = dict[int, "ValueFields"]
 """The fields of a message that may contain stored values, by their numbers. A KeyValue has an empty dict."""
 
-Read = Callable[[bytes, bytes], bytes]
+Decompress = Callable[[bytes, bytes], bytes]
 """Gives the plaintext of a stored value, by value and key. Raises FrameError."""
 
 LENGTH_DELIMITED: Final = 2
@@ -59,9 +59,9 @@ class MessageRewriter:
 
     __slots__ = ("_copied", "_edits", "_message", "_next_edit", "_paused_at", "_read", "_values")
 
-    def __init__(self, message: bytes | bytearray, start: int, read: Read) -> None:
+    def __init__(self, message: bytes | bytearray, start: int, decompress: Decompress) -> None:
         self._message = message
-        self._read = read
+        self._read = decompress
         self._edits = bytearray()
         # The first pass: where it has last paused, and how many values it has seen since.
         self._paused_at = start
@@ -70,23 +70,25 @@ class MessageRewriter:
         self._copied = start
         self._next_edit = 0
 
-    def scan(self, start: int, stop: int, places: Places) -> Generator[bytes, None, int]:
+    def scan(self, start: int, stop: int, value_fields: ValueFields) -> Generator[bytes, None, int]:
         """Find the edits of the message between `start` and `stop`, and return its new length.
 
         It yields an empty piece whenever other calls should go first.
         """
         length = stop - start
         for field in spans(self._message, start, stop):
-            if field.number in places and field.wire_type == LENGTH_DELIMITED:
-                new_size = yield from self.scan_field(field, places[field.number])
+            if field.number in value_fields and field.wire_type == LENGTH_DELIMITED:
+                new_size = yield from self.scan_field(field, value_fields[field.number])
                 length += new_size - (field.stop - field.tag_offset)
         return length
 
-    def scan_field(self, field: FieldSpan, places: Places) -> Generator[bytes, None, int]:
+    def scan_field(
+        self, field: FieldSpan, value_fields: ValueFields
+    ) -> Generator[bytes, None, int]:
         """Find the edits of a field that holds a message, and return its new size, including its head."""
         first_edit = len(self._edits)
-        if places:
-            length = yield from self.scan(field.start, field.stop, places)
+        if value_fields:
+            length = yield from self.scan(field.start, field.stop, value_fields)
         else:
             length = self._scan_key_value(field.start, field.stop)
             self._values += 1
@@ -141,12 +143,12 @@ class MessageRewriter:
                 try:
                     size = plaintext_length(frame)
                 except ChecksumMismatch:
-                    # A damaged value stays as it is. `read` logs and counts it.
+                    # A damaged value stays as it is. `decompress` logs and counts it.
                     with suppress(FrameError):
                         self._read(frame, bytes(message[key_start:key_stop]))
                     continue
                 except FrameError:
-                    # The frame may be healthy, but cannot be read. `read` meets the same error, counts it, and
+                    # The frame may be healthy, but cannot be read. `decompress` meets the same error, counts it, and
                     # raises it with the key.
                     size = len(self._read(frame, bytes(message[key_start:key_stop])))
                 head = field_head(_VALUE, size)

@@ -32,11 +32,11 @@ from etcdmaint.file_limit import raise_file_limit
 from etcdmaint.files import read_pem
 from etcdmaint.gateway.compressor import PolicyFollower, ValueTransformer
 from etcdmaint.gateway.identity import certificate_name, peer_name
-from etcdmaint.gateway.relay import PING_TIMEOUT, Relay
+from etcdmaint.gateway.relay import PING_TIMEOUT_SECONDS, Relay
 from etcdmaint.gateway.tls import TlsTransport, handshake
 from etcdmaint.observability import gateway as metrics
-from etcdmaint.observability.http import application, listening_socket, serving
-from etcdmaint.observability.logging import LogFormat, configure
+from etcdmaint.observability.http import listening_socket, probes_and_metrics_app, serving
+from etcdmaint.observability.logging import LogFormat, configure_logging
 from etcdmaint.task_group import TaskGroup
 
 log = logging.getLogger(__name__)
@@ -86,14 +86,14 @@ class Gateway:
         self._relays: set[Relay] = set()
         self._stop = asyncio.Event()
         metrics.CONNECTIONS.set_function(lambda: len(self._relays))
-        metrics.BUFFERED.set_function(lambda: sum(relay.buffered for relay in self._relays))
-        metrics.POLICY_REVISION.set_function(lambda: self._values.revision)
+        metrics.BUFFERED.set_function(lambda: sum(relay.buffered_bytes for relay in self._relays))
+        metrics.POLICY_REVISION.set_function(lambda: self._values.policy_revision)
 
     async def run(self) -> None:
         """Serve until SIGTERM or SIGINT. Raises InvalidInput for an option that cannot be used."""
         options = self._options
         loop = asyncio.get_running_loop()
-        configure(LogFormat(options.log_format))
+        configure_logging(LogFormat(options.log_format))
         raise_file_limit()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._stop.set)
@@ -105,7 +105,7 @@ class Gateway:
         follower = PolicyFollower(
             self._values, name, members, lambda at: MemberClient(at, options.access())
         )
-        app = application({}, {"policy": lambda: follower.fault})
+        app = probes_and_metrics_app({}, {"policy": lambda: follower.fault})
         sockets = [(each, _listening(each)) for each in options.listeners]
         async with serving(app, options.listen_address), TaskGroup() as group:
             tasks = [group.create_task(follower.run())]
@@ -123,7 +123,7 @@ class Gateway:
         """Take no new connections, and wait until etcd has answered the calls that there are."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(DRAIN_TIMEOUT):
-                await asyncio.gather(*(relay.leave() for relay in self._relays))
+                await asyncio.gather(*(relay.shut_down_gracefully() for relay in self._relays))
         for relay in list(self._relays):
             relay.close("the gateway ends")
 
@@ -170,7 +170,7 @@ class Gateway:
             await relay.run()
         finally:
             self._relays.discard(relay)
-            log.debug("a connection has ended", extra={"why": relay.why})
+            log.debug("a connection has ended", extra={"why": relay.close_reason})
 
     async def _attach_client(self, relay: Relay, listener: Listener, sock: socket.socket) -> None:
         """Give the client's socket to the relay, after the TLS handshake if the listener has TLS.
@@ -188,7 +188,7 @@ class Gateway:
             secured = await handshake(sock, options.server_tls())
         name = peer_name(secured)
         if name not in (gateway_name, *options.allowed_client_names):
-            relay.unlisted_name = name
+            relay.disallowed_client_name = name
         # The transport attaches itself to the relay's connection, so no reference is kept here.
         TlsTransport(secured, relay.client)
 
@@ -197,7 +197,7 @@ class Gateway:
         if self._stop.is_set():
             return
         if relay.closed.is_set():
-            raise ConnectionError(relay.why)
+            raise ConnectionError(relay.close_reason)
         access = self._options.access()
         member = listener.member
         sock = await dial(access.address_map.resolve(member))
@@ -210,7 +210,7 @@ class Gateway:
         # This is set by the member's first HTTP/2 SETTINGS frame, and also if its connection is lost.
         await relay.member.got_settings.wait()
         if relay.closed.is_set():
-            raise ConnectionError(relay.why)
+            raise ConnectionError(relay.close_reason)
 
 
 async def dial(member: Endpoint) -> socket.socket:
@@ -227,7 +227,9 @@ async def dial(member: Endpoint) -> socket.socket:
                 if sys.platform == "linux":
                     # A host that has lost power sends no reset. So give up on data that is not acknowledged in
                     # time, as kube-apiserver's client does.
-                    sock.setsockopt(socket.IPPROTO_TCP, TCP_USER_TIMEOUT, int(PING_TIMEOUT * 1000))
+                    sock.setsockopt(
+                        socket.IPPROTO_TCP, TCP_USER_TIMEOUT, int(PING_TIMEOUT_SECONDS * 1000)
+                    )
                 await loop.sock_connect(sock, address)
                 cleanup.pop_all()
                 return sock

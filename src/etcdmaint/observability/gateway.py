@@ -78,20 +78,20 @@ def _series(metric: Counter | Histogram, *labels: str) -> Any:
 class GatewayMetrics:
     """Counts what a gateway does; also the `Metrics` that compression asks for."""
 
-    def passed(self, method: str, seconds: float) -> None:
+    def observe_message_seconds(self, method: str, seconds: float) -> None:
         """Record that a message was inspected, and left the gateway so many seconds after it arrived."""
         _series(MESSAGE_SECONDS, method).observe(seconds)
 
-    def answered(self, method: str, code: str) -> None:
+    def count_finished_call(self, method: str, code: str) -> None:
         """Count a call that has ended with this status."""
         _series(CALLS, method, code).inc()
 
-    def begin(self, resources: Iterable[str]) -> None:
+    def start_series_at_zero(self, resources: Iterable[str]) -> None:
         """Show the series of these resources from the start, as `increase()` needs it."""
         for resource in resources:
             VERIFIED.labels(resource, "damaged")
 
-    def verified(self, resource: str, *, intact: bool) -> None:
+    def count_verified_value(self, resource: str, *, intact: bool) -> None:
         """Count a value that was compressed, decompressed and compared."""
         _series(VERIFIED, resource, "intact" if intact else "damaged").inc()
 

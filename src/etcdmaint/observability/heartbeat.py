@@ -12,14 +12,14 @@ _LIMIT = 30.0
 
 
 class Heartbeat:
-    """Beats every second, and reports to `lag` how many seconds late each beat was.
+    """Beats every second, and reports to `on_lag_seconds` how many seconds late each beat was.
 
     Calling it is the check for the liveness probe.
     """
 
-    def __init__(self, clock: Clock, lag: Callable[[float], None]) -> None:
+    def __init__(self, clock: Clock, on_lag_seconds: Callable[[float], None]) -> None:
         self._clock = clock
-        self._lag = lag
+        self._lag = on_lag_seconds
         self._last = clock.monotonic()
 
     async def run(self) -> None:

@@ -22,13 +22,13 @@ from prometheus_client.aiohttp import make_aiohttp_handler
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import quoted
 
-WILDCARDS: Final = ("", "0.0.0.0", "::")  # noqa: S104 - the user chooses
+WILDCARD_HOSTS: Final = ("", "0.0.0.0", "::")  # noqa: S104 - the user chooses
 """Each means every address of this host, in both families."""
 
 
 def listening_socket(host: str, port: int, backlog: int | None = None) -> socket.socket:
     """Listen at a wildcard, an address or a name. Of a name, IPv4 is preferred. Raises OSError."""
-    if host in WILDCARDS:
+    if host in WILDCARD_HOSTS:
         is_dual_stack = socket.has_dualstack_ipv6()
         family = socket.AF_INET6 if is_dual_stack else socket.AF_INET
         return socket.create_server(
@@ -41,7 +41,7 @@ def listening_socket(host: str, port: int, backlog: int | None = None) -> socket
 
 _FLAG = "--listen-address"
 
-Checks = dict[str, Callable[[], str | None]]
+ProbeChecks = dict[str, Callable[[], str | None]]
 """The checks of one probe by name: each gives what is wrong in one line, or None.
 
 A failing liveness probe ends the process, so it fails only where a restart heals. Readiness says whether this
@@ -49,7 +49,7 @@ replica could take part. Neither asks etcd: one broken cluster of two hundred mu
 """
 
 
-def application(live: Checks, ready: Checks) -> web.Application:
+def probes_and_metrics_app(live: ProbeChecks, ready: ProbeChecks) -> web.Application:
     """Build the server. /healthz fails if a check of `live` does, and /readyz if one of `ready` does."""
     app = web.Application()
     app.router.add_get("/metrics", make_aiohttp_handler())
@@ -64,14 +64,14 @@ async def serving(app: web.Application, listen_address: str) -> AsyncIterator[in
 
     Raises InvalidInput for an address that cannot be read or cannot be had.
     """
-    host, port = listen_at(listen_address)
+    host, port = parse_listen_address(listen_address)
     # Neither an access log nor a wait for scrapers that keep their connection: nothing here is
     # worth delaying the end of the process.
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=1.0)
     await runner.setup()
     try:
         try:
-            if host in WILDCARDS:
+            if host in WILDCARD_HOSTS:
                 await web.SockSite(runner, listening_socket(host, port)).start()
             else:
                 await web.TCPSite(runner, host, port).start()
@@ -85,7 +85,7 @@ async def serving(app: web.Application, listen_address: str) -> AsyncIterator[in
         await runner.cleanup()
 
 
-def listen_at(text: str) -> tuple[str, int]:
+def parse_listen_address(text: str) -> tuple[str, int]:
     """Parse `0.0.0.0:8080`, `:8080` or `[::1]:8080` into a host and a port. Raises InvalidInput."""
     host, separator, port = text.rpartition(":")
     if not separator or not port.isascii() or not port.isdigit() or int(port) > 65535:
@@ -96,7 +96,7 @@ def listen_at(text: str) -> tuple[str, int]:
     return (host[1:-1] if bracketed else host), int(port)
 
 
-def _probe(checks: Checks) -> Handler:
+def _probe(checks: ProbeChecks) -> Handler:
     async def answer(_: web.Request) -> web.Response:
         answers = {name: check() for name, check in checks.items()}
         lines = [f"{name}: {fault}\n" for name, fault in answers.items() if fault is not None]

@@ -45,7 +45,7 @@ class LogFormat(StrEnum):
     TEXT = "text"
 
 
-def configure(
+def configure_logging(
     log_format: LogFormat, *, level: int = logging.INFO, stream: TextIO | None = None
 ) -> None:
     """Send every record to `stream` (stderr) in that format; a second call replaces the first.

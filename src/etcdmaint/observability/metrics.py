@@ -38,7 +38,7 @@ class StateGauge(GaugeMetricFamily):
     def __init__(self, name: str, documentation: str, labels: Sequence[str]) -> None:
         super().__init__(name, documentation, labels=labels)
 
-    def show(self, value: float | datetime | None, *labels: str) -> None:
+    def add_series(self, value: float | datetime | None, *labels: str) -> None:
         """Add a series to this scrape; none for None, since what is not known is no zero."""
         if isinstance(value, datetime):
             value = value.timestamp()

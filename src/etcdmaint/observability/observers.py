@@ -50,7 +50,7 @@ def observe_request(verb: str, resource: str, status: int | None, seconds: float
         metrics.STATUS_WRITE_CONFLICTS.inc()
 
 
-class Defragmentations(Instrumentation):
+class DefragRunCounter(Instrumentation):
     """Counts what the runs of EtcdDefrags do."""
 
     def run_finished(self, phase: str, reason: str) -> None:
@@ -79,11 +79,11 @@ class Defragmentations(Instrumentation):
         metrics.LEADERSHIP_TRANSFERS.labels(result).inc()
 
 
-def count_round(cluster: str, result: RoundResult, by: int, *owner: str) -> None:
+def count_compaction_round(cluster: str, result: RoundResult, by: int, *owner: str) -> None:
     """Implements `compaction.compactor.Count`; `owner` is the namespace, name and kind of an object, if any."""
     metrics.COMPACTION_ROUNDS.labels(cluster, result, *(owner or ("", "", ""))).inc(by)
 
 
-def forget_rounds(namespace: str, name: str, kind: str) -> None:
+def remove_round_series(namespace: str, name: str, kind: str) -> None:
     """Remove the series of an object that is gone."""
     metrics.COMPACTION_ROUNDS.remove_by_labels({"namespace": namespace, "name": name, "kind": kind})

@@ -24,7 +24,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.health.room.disk import Volumes, disk_of
 from etcdmaint.observability import metrics
-from etcdmaint.observability.reclaimed import show_reclaimed
+from etcdmaint.observability.reclaimed import start_reclaimed_at_zero
 from etcdmaint.protection.brakes.flood import Flood
 from etcdmaint.protection.protector import Protector
 from etcdmaint.protection.sampler import ClusterSampler
@@ -34,28 +34,28 @@ _last_brakes: dict[tuple[str, ...], tuple[BrakeScope, datetime]] = {}
 
 def show_protection(protector: Protector, condition: Condition, *labels: str) -> None:
     """Show whether the protection can act, when it last did, and its latest incident of each cause."""
-    metrics.PROTECTION_ENABLED.show(True, *labels)
-    metrics.PROTECTION_READY.show(condition.status is not False, *labels, condition.reason)
-    metrics.PROTECTION_HOLDS.show(protector.is_on_hold_near_quota, *labels)
+    metrics.PROTECTION_ENABLED.add_series(True, *labels)
+    metrics.PROTECTION_READY.add_series(condition.status is not False, *labels, condition.reason)
+    metrics.PROTECTION_HOLDS.add_series(protector.is_on_hold_near_quota, *labels)
     sampler = protector.sampler
     has_majority = 2 * len(sampler.working_voter_ids) > len(sampler.observation.voters)
-    metrics.PROTECTION_MAJORITY.show(has_majority, *labels)
+    metrics.PROTECTION_MAJORITY.add_series(has_majority, *labels)
     if labels in _last_brakes:
         scope, set_at = _last_brakes[labels]
         narrowing = scope.namespace, scope.user, scope.manager
-        metrics.BRAKE_LAST_SET.show(set_at, *labels, scope.resource, *narrowing)
+        metrics.BRAKE_LAST_SET.add_series(set_at, *labels, scope.resource, *narrowing)
     for kind, moment in protector.acted_at.items():
-        metrics.PROTECTION_LAST_ACTION.show(moment, *labels, kind)
+        metrics.PROTECTION_LAST_ACTION.add_series(moment, *labels, kind)
     # Of incidents with the same labels, the last in the list remains.
     began = {(each.type, *_cause(each.cause)): each.first_seen_at for each in protector.incidents}
     for incident_labels, moment in began.items():
-        metrics.PROTECTION_INCIDENT.show(moment, *labels, *incident_labels)
+        metrics.PROTECTION_INCIDENT.add_series(moment, *labels, *incident_labels)
 
 
 def show_last_rescue(incidents: Iterable[Incident], now: datetime, *labels: str) -> None:
     """Show the last rescue by any process. One that a wrong clock has put into the future hides no other."""
     ends = (each.last_seen_at for each in incidents if stored_text.is_rescue(each.action or ""))
-    metrics.PROTECTION_LAST_RESCUE.show(
+    metrics.PROTECTION_LAST_RESCUE.add_series(
         max((at for at in ends if at <= now), default=None), *labels
     )
 
@@ -75,10 +75,10 @@ def show_flood(flood: Flood | None, now: datetime, *labels: str) -> None:
     if flood is not None:
         source = flood.source
         cause = source.resource if source.is_object else "", source.namespace, source.writer
-        metrics.FLOOD_FULL.show(now.timestamp() + flood.seconds_left, *labels, *cause)
+        metrics.FLOOD_FULL.add_series(now.timestamp() + flood.seconds_left, *labels, *cause)
 
 
-def mark_brake(scope: BrakeScope, now: datetime, *labels: str) -> None:
+def record_brake_set(scope: BrakeScope, now: datetime, *labels: str) -> None:
     """Record that a brake was set, in place of the one before. It may be gone before the next scrape."""
     _last_brakes[labels] = scope, now
 
@@ -87,27 +87,29 @@ def show_volumes(
     sampler: ClusterSampler,
     volumes: Volumes,
     *labels: str,
-    pages: Mapping[int, MemberMetrics | None] | None,
+    member_metrics: Mapping[int, MemberMetrics | None] | None,
 ) -> None:
-    """Show how full the volumes are that fill before the quota. `pages` are the members' /metrics."""
+    """Show how full the volumes are that fill before the quota. `member_metrics` are the members' /metrics."""
     observation = sampler.observation
     for member_id, sizes in sampler.sizes.items():
         disk = disk_of(
-            volumes, observation.status(member_id), (pages or observation.metrics).get(member_id)
+            volumes,
+            observation.status(member_id),
+            (member_metrics or observation.metrics).get(member_id),
         )
         if disk and disk.fills_before_quota(sizes.quota):
-            metrics.MEMBER_VOLUME_USAGE.show(disk.usage, *labels, format_id(member_id))
+            metrics.MEMBER_VOLUME_USAGE.add_series(disk.usage, *labels, format_id(member_id))
 
 
 def show_sizes(sampler: ClusterSampler, cluster: ClusterClient | None, *labels: str) -> None:
     """Show the sizes, quotas and alarms of the latest samples."""
     reachable = cluster is not None and len(sampler.sizes) >= len(cluster.members)
-    metrics.CLUSTER_REACHABLE.show(reachable, *labels)
+    metrics.CLUSTER_REACHABLE.add_series(reachable, *labels)
     for alarm in AlarmKind if sampler.sizes else ():
-        metrics.CLUSTER_ALARM.show(alarm in sampler.alarms, *labels, alarm)
+        metrics.CLUSTER_ALARM.add_series(alarm in sampler.alarms, *labels, alarm)
     for member_id, sizes in sampler.sizes.items():
         of_member = (*labels, format_id(member_id))
-        metrics.MEMBER_DB_SIZE.show(sizes.db_size, *of_member)
-        metrics.MEMBER_DB_SIZE_IN_USE.show(sizes.db_size_in_use, *of_member)
-        show_reclaimed(labels, member_id)
-        metrics.MEMBER_QUOTA.show(sizes.quota or None, *of_member)
+        metrics.MEMBER_DB_SIZE.add_series(sizes.db_size, *of_member)
+        metrics.MEMBER_DB_SIZE_IN_USE.add_series(sizes.db_size_in_use, *of_member)
+        start_reclaimed_at_zero(labels, member_id)
+        metrics.MEMBER_QUOTA.add_series(sizes.quota or None, *of_member)

@@ -16,12 +16,12 @@ def count_reclaimed(cluster: Sequence[str], member_id: int, reclaimed_bytes: int
     metrics.MEMBER_DB_RECLAIMED.labels(*cluster, format_id(member_id)).inc(reclaimed_bytes)
 
 
-def show_reclaimed(cluster: Sequence[str], member_id: int) -> None:
+def start_reclaimed_at_zero(cluster: Sequence[str], member_id: int) -> None:
     """Begin a member's series at zero, so that `increase()` sees its first defragmentation."""
     count_reclaimed(cluster, member_id, 0)
 
 
-def forget_reclaimed(cluster: Sequence[str]) -> None:
+def remove_reclaimed_series(cluster: Sequence[str]) -> None:
     """Remove the series of an object that is gone."""
     labels = dict(zip(("namespace", "name", "kind"), cluster, strict=True))
     metrics.MEMBER_DB_RECLAIMED.remove_by_labels(labels)

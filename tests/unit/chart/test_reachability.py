@@ -8,7 +8,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.chart.model import ChartValues
 from etcdmaint.chart.reachability import wait_for_operator
 from etcdmaint.errors import ClusterNotReady, MemberUnreachable
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, LEASES
 from tests.unit.clock import FakeClock
@@ -38,7 +38,7 @@ class Release(FakeApi):
         new = {"kind": "EtcdConnection", "metadata": {"name": name, "generation": 1}}
         obj = self.connections.setdefault(name, new | {"spec": {"endpoints": ["http://etcd"]}})
         for each in measurements:
-            obj["status"] = wanted_status(obj, each, self.clock.now(), force=False)
+            obj["status"] = status_if_worth_writing(obj, each, self.clock.now(), force=False)
         return self.put(ETCD_CONNECTIONS, obj)
 
     async def create(self, *_):

@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.cli.defrag.run import took
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.handlers.runtime.run_columns import blocked_of
+from etcdmaint.handlers.runtime.run_columns import blocked_column
 from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Process, World, timeless
 from tests.unit.protection.healers import Replica, client, heal
@@ -26,7 +26,7 @@ def test_only_an_answered_call_gives_the_whole_time(takes, strikes, is_whole, te
     (row,) = state.rows
     assert state.defragmented == 1
     assert row.blocked_seconds < takes + 0.1
-    for shown in (blocked_of(state), took(row)):
+    for shown in (blocked_column(state), took(row)):
         assert shown == "40s" if is_whole else shown.startswith(">")
 
 

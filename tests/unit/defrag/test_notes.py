@@ -12,7 +12,7 @@ from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.presence import CUT_OFF
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.handlers.runtime.run_status import read_state, write_state
+from etcdmaint.handlers.runtime.run_status import read_run_state, status_from_state
 from etcdmaint.handlers.runtime.stored_notes import BEGINNINGS
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from tests.unit.defrag.pretended import (
@@ -77,7 +77,7 @@ def play(takes, probes=STACKED, in_use=10**9, max_turn=None, **world_fields):
 
 def meaning(state, translate=str):
     """Return what a record says, apart from its messages."""
-    status = write_state(OBJECT, state, BEGINNING)
+    status = status_from_state(OBJECT, state, BEGINNING)
     done = [translate(row.message) for row in state.rows if row.outcome == "Defragmented"]
     notes = [(note.topic, translate(note.text)) for note in state.notes]
     return state.reason, status.get("blocked"), status["summary"], done, notes
@@ -123,7 +123,7 @@ def test_a_successor_recovers_from_the_status_what_the_run_knew(scene):
     for state in records:
         # A final status has the notes only inside its message.
         unfinished = replace(state, phase=records[0].phase, message="")
-        read = read_state({"status": write_state(OBJECT, unfinished, BEGINNING)})
+        read = read_run_state({"status": status_from_state(OBJECT, unfinished, BEGINNING)})
         assert read.notes == state.notes
         assert [(row.is_timed, row.message_without_prediction) for row in read.rows] == [
             (row.is_timed, row.message_without_prediction) for row in state.rows

@@ -17,7 +17,7 @@ from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS
 from etcdmaint.kube.targets.clusters import TargetFinder
@@ -125,7 +125,7 @@ class Scene:
         except ClusterNotHealthy as error:
             found = unreachable(error)
             refusal = found.reachable
-        self.obj["status"] = wanted_status(self.obj, found, START, force=True)
+        self.obj["status"] = status_if_worth_writing(self.obj, found, START, force=True)
         assert etcd.methods <= {"MemberList", "Range"}
         return refusal
 

@@ -38,14 +38,14 @@ class Recorder:
         self.answers: list[tuple[str, str]] = []
         self.proofs: list[tuple[str, bool]] = []
 
-    def passed(self, method: str, seconds: float) -> None: ...
+    def observe_message_seconds(self, method: str, seconds: float) -> None: ...
 
-    def answered(self, method: str, code: str) -> None:
+    def count_finished_call(self, method: str, code: str) -> None:
         self.answers.append((method, code))
 
-    def begin(self, resources: object) -> None: ...
+    def start_series_at_zero(self, resources: object) -> None: ...
 
-    def verified(self, resource: str, *, intact: bool) -> None:
+    def count_verified_value(self, resource: str, *, intact: bool) -> None:
         self.proofs.append((resource, intact))
 
     def count(self, *_: object) -> None: ...

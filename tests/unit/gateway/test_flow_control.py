@@ -68,7 +68,7 @@ async def test_everything_arrives_and_nothing_stays_held(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Watches and writes of all sizes, a client that takes little and gives up some calls."""
-    monkeypatch.setattr(buffering, "HELD", 400_000)
+    monkeypatch.setattr(buffering, "MAX_RESERVED_BYTES", 400_000)
     choose = random.Random(seed)
     wire = await Wire().start()
     wire.client.auto_window = False
@@ -114,11 +114,11 @@ async def test_everything_arrives_and_nothing_stays_held(
     answer(wire)
     await wire.settle()
     assert (events.left, writes.left) == ({}, {})
-    assert wire.relay.buffered == 0
+    assert wire.relay.buffered_bytes == 0
     for stream, number in watches.items():
         assert wire.client.data(stream) == expected[stream]
         state = wire.relay.member.streams[number]
-        assert state.receive_window + state.owed == 65_535
+        assert state.receive_window + state.ungranted_bytes == 65_535
 
 
 async def test_every_stream_gets_its_part_of_a_narrow_connection() -> None:
@@ -172,7 +172,7 @@ async def test_a_member_that_closes_after_its_answers_cuts_none_off() -> None:
 
 
 def test_no_message_waits_for_ever_while_smaller_ones_overtake() -> None:
-    budget, allowed = relay.Budget(), []
+    budget, allowed = relay.BufferBudget(), []
     held = [budget.reserve(1 << 20, lambda _: None, progress=None) for _ in range(4)]
     budget.reserve(3 << 20, allowed.append, progress=None)
     for _ in range(10):
@@ -182,7 +182,7 @@ def test_no_message_waits_for_ever_while_smaller_ones_overtake() -> None:
 
 
 async def test_an_unread_stream_holds_up_no_other_and_takes_no_more(monkeypatch):
-    monkeypatch.setattr(buffering, "HELD", 100_000)
+    monkeypatch.setattr(buffering, "MAX_RESERVED_BYTES", 100_000)
     monkeypatch.setattr(buffering, "STALLED_SECONDS", 0)
     wire, large = await Wire().start(), event(500_000)
     wire.client.auto_window = False
@@ -194,10 +194,10 @@ async def test_an_unread_stream_holds_up_no_other_and_takes_no_more(monkeypatch)
         await wire.upload(wire.member, stream, large)
     assert wire.client.data(read) == large
     assert wire.member.h2.local_flow_control_window(1) == 0
-    assert wire.relay.buffered == len(large) - 65_535
+    assert wire.relay.buffered_bytes == len(large) - 65_535
     wire.client.h2.reset_stream(unread, 8)
     await wire.settle()
-    assert wire.relay.buffered == 0
+    assert wire.relay.buffered_bytes == 0
 
 
 async def test_the_bandwidth_ping_of_grpc_go_is_answered_after_a_keepalive():
@@ -212,7 +212,7 @@ async def test_the_bandwidth_ping_of_grpc_go_is_answered_after_a_keepalive():
 
 async def test_a_large_answer_keeps_others_waiting_for_as_long_as_it_moves(monkeypatch):
     """Otherwise slow lists would add one whole answer to the memory each second."""
-    monkeypatch.setattr(buffering, "HELD", 100_000)
+    monkeypatch.setattr(buffering, "MAX_RESERVED_BYTES", 100_000)
     loop = asyncio.get_running_loop()
     now = loop.time()
     monkeypatch.setattr(loop, "time", lambda: now)

@@ -5,7 +5,7 @@ import random
 import hpack
 import pytest
 
-from etcdmaint.gateway.headers import MOST_HEADER_BYTES, BlockDecoder, encode_header
+from etcdmaint.gateway.headers import MAX_HEADER_BYTES, BlockDecoder, encode_header
 
 
 def blocks(choose, count):
@@ -40,7 +40,7 @@ def test_a_damaged_block_is_judged_as_hpack_judges_it():
         ((_, block),) = blocks(choose, 1)
         at = choose.randrange(len(block))
         block = block[:at] + choose.randbytes(1) + choose.choice((block[at + 1 :], b""))
-        expected = outcome(hpack.Decoder(MOST_HEADER_BYTES).decode, block, True)
+        expected = outcome(hpack.Decoder(MAX_HEADER_BYTES).decode, block, True)
         assert outcome(BlockDecoder().decode, block) == expected, block
         refused += expected is None
     assert 200 < refused < 1800

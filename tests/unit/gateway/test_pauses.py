@@ -21,7 +21,7 @@ from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.gateway import buffering, server
 from etcdmaint.gateway.http2 import Stream
-from etcdmaint.gateway.messages import ANSWERS, unframed
+from etcdmaint.gateway.messages import VALUE_FIELDS_BY_METHOD, decompressed_pieces
 from etcdmaint.gateway.relay import Call, Relay
 from etcdmaint.gateway.tls import TlsTransport
 from tests.controlplane.ports import Ports
@@ -33,7 +33,7 @@ from tests.unit.gateway.wire import ANSWERED, Wire, message
 
 VALUES = 2_000
 CALL_PARTS = (Call, Stream, buffering.MessageReader, buffering.Reservation)
-CONNECTION_PARTS = (Relay, buffering.Budget, TlsTransport)
+CONNECTION_PARTS = (Relay, buffering.BufferBudget, TlsTransport)
 EMPTY_SETTINGS = b"\0\0\0\4\0\0\0\0\0"
 
 
@@ -67,8 +67,8 @@ def large_answer(method: str, value: bytes) -> bytes:
 
 def pieces_of(method: str, answer: bytes) -> Iterator[bytes]:
     """Inflate an answer as the relay does, one step at a time."""
-    places = ANSWERS[f"/etcdserverpb.{method}".encode()]
-    return unframed(answer, places, lambda value, _: decode(value))
+    places = VALUE_FIELDS_BY_METHOD[f"/etcdserverpb.{method}".encode()]
+    return decompressed_pieces(answer, places, lambda value, _: decode(value))
 
 
 each_method = pytest.mark.parametrize(
@@ -145,7 +145,7 @@ async def test_an_abandoned_list_is_freed_at_once(end: str, arrived: float, monk
     answer = large_answer("KV/Range", encode(TEXT))
     wire.member.h2.send_headers(1, ANSWERED)
     await wire.upload(wire.member, 1, answer[: int(arrived * len(answer))])
-    assert wire.relay.buffered
+    assert wire.relay.buffered_bytes
     if end == "client resets":
         wire.client.h2.reset_stream(stream)
     elif end == "member resets":
@@ -169,7 +169,7 @@ async def connect(tmp_path, monkeypatch):
 
     The member is a fake that only greets, because a unit test has no etcd.
     """
-    monkeypatch.setattr(server, "configure", lambda _: None)  # pytest keeps the logs
+    monkeypatch.setattr(server, "configure_logging", lambda _: None)  # pytest keeps the logs
     tls = ClusterTls(tmp_path)
     serving = server.server_tls(tmp_path / "server.crt", tmp_path / "server.key", tls.ca_file)
     client_context = tls.client_context()
@@ -221,7 +221,7 @@ async def test_collections_skip_the_modules_of_a_running_gateway(connect) -> Non
 @pytest.mark.usefixtures("no_collections")
 async def test_a_closed_connection_is_freed_without_a_collection(connect, is_reset: bool) -> None:
     writer = await connect()
-    assert alive(CONNECTION_PARTS) == {"Relay": 1, "Budget": 2, "TlsTransport": 2}
+    assert alive(CONNECTION_PARTS) == {"Relay": 1, "BufferBudget": 2, "TlsTransport": 2}
     if is_reset:
         no_linger = struct.pack("ii", 1, 0)
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_linger)

@@ -53,9 +53,9 @@ async def test_compression_ends_with_the_policy(wire, stored):
 
 async def test_a_late_refusal_does_not_end_a_newer_policy(wire):
     await wire.ask("KV/Txn", PUT.SerializeToString())
-    wire.values.adopt(policy("configmaps"), 8)
+    wire.values.apply_policy(policy("configmaps"), 8)
     await wire.answer(1, unwritten(9, policy_holds=False))
-    assert wire.values.revision == 8
+    assert wire.values.policy_revision == 8
 
 
 async def test_a_refused_write_is_not_repeated_at_a_member_that_leaves(wire):
@@ -82,7 +82,7 @@ async def test_an_inner_request_may_not_sort_by_stored_values_either(wire, key, 
 async def test_a_client_that_is_not_listed_does_not_write_with_the_rights_of_the_gateway(
     wire, unlisted, code
 ):
-    wire.relay.unlisted_name = unlisted
+    wire.relay.disallowed_client_name = unlisted
     stream = await wire.ask("KV/Put")
     assert (b"token" in wire.member.headers(1)[0]) is bool(unlisted)
     await wire.answer(
@@ -93,7 +93,7 @@ async def test_a_client_that_is_not_listed_does_not_write_with_the_rights_of_the
 
 async def test_a_write_rests_on_the_lease_of_its_policy_too(wire):
     """Revisions come again after a restore."""
-    wire.values.adopt(policy("configmaps"), 7, lease=99)
+    wire.values.apply_policy(policy("configmaps"), 7, lease=99)
     await wire.ask("KV/Txn", PUT.SerializeToString())
     assert pb.TxnRequest.FromString(wire.member.data(1)[5:]).compare[-1].lease == 99
 
@@ -127,7 +127,7 @@ BOTH, POD = ("configmaps", "pods"), b"/registry/pods/default/a"
 def framed_keys(values, *keys):
     """The keys whose values are replaced, if one transaction writes them all."""
     puts = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=TEXT)) for key in keys]
-    sent, _ = values.request(
+    sent, _ = values.compress_request(
         b"/etcdserverpb.KV/Txn", message(pb.TxnRequest(success=puts).SerializeToString())
     )
     is_framed = [pb.PutRequest(key=key, value=TEXT).SerializeToString() not in sent for key in keys]
@@ -139,23 +139,23 @@ def framed_keys(values, *keys):
     [((), []), (["pods"], [POD]), (["configmaps"], [KEY]), (BOTH, [KEY, POD])],
 )
 async def test_a_verified_resource_stays_bare_beside_a_compressed_one(wire, compress, framed):
-    wire.values.adopt(policy(*compress, verify=BOTH), 8)
+    wire.values.apply_policy(policy(*compress, verify=BOTH), 8)
     assert framed_keys(wire.values, KEY, POD) == framed
     assert wire.seen.proofs == [("configmaps", True), ("pods", True)]
 
 
 async def test_a_new_policy_ends_the_compression_of_what_it_does_not_name(wire):
-    wire.values.adopt(policy("pods", verify=BOTH), 8)
+    wire.values.apply_policy(policy("pods", verify=BOTH), 8)
     assert framed_keys(wire.values, KEY, POD) == [POD]
 
 
 async def test_the_largest_value_holds_for_every_resource(wire):
-    wire.values.adopt(policy(*BOTH, verify=BOTH, max_value_bytes=len(TEXT) - 1), 8)
+    wire.values.apply_policy(policy(*BOTH, verify=BOTH, max_value_bytes=len(TEXT) - 1), 8)
     assert framed_keys(wire.values, KEY, POD) == []
 
 
 async def test_damage_is_recorded_for_each_resource_that_has_had_it(wire, monkeypatch):
-    wire.values.adopt(policy("pods", verify=(*BOTH, "nodes")), 8)
+    wire.values.apply_policy(policy("pods", verify=(*BOTH, "nodes")), 8)
     monkeypatch.setattr("etcdmaint.compression.gateway_policy.decode", lambda _: b"another")
     assert framed_keys(wire.values, KEY, POD) == []
     assert tuple(wire.values.damaged_at) == BOTH

@@ -94,7 +94,7 @@ class Wire:
     def __init__(self, *, cut: int = 1 << 20, policy: GatewayPolicy | None = None) -> None:
         self.seen = Recorder()
         self.values = ValueTransformer("/registry", self.seen)
-        self.values.adopt(policy, 7 if policy else 0)
+        self.values.apply_policy(policy, 7 if policy else 0)
         self.relay = Relay(self.values, self.seen, b"https")
         self.member = Peer(self.relay.member, client=False, cut=cut)
         self.client = Peer(self.relay.client, client=True, cut=cut)

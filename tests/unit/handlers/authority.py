@@ -1,12 +1,12 @@
-"""An `Authority` for tests."""
+"""An `CoexistenceGuard` for tests."""
 
-from etcdmaint.handlers.runtime.authority import Authority
+from etcdmaint.handlers.runtime.authority import CoexistenceGuard
 from etcdmaint.kube.targets.resolver import ClusterResolver
 
 
 def authority_of(api, clock, *, take_over=False, accept_older_crd=False, resolver=None):
     """Return the authority of an operator that watches all namespaces."""
-    return Authority(
+    return CoexistenceGuard(
         api,
         clock,
         namespaces=(),

@@ -20,7 +20,7 @@ from etcdmaint.etcd.types import MemberStatus, RangeResult
 from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.connection import ConnectionController
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from tests.unit.clock import FakeClock, settle
@@ -115,7 +115,7 @@ class Policies:
         self.measured: list[Measurement] = []
         self.compacted: list[bool] = []
 
-    def watches(self, cluster: ObjectRef) -> bool:
+    def needs_measurements(self, cluster: ObjectRef) -> bool:
         return self.all_watched
 
     def awaits_free_space(self, cluster: ObjectRef) -> bool:
@@ -144,7 +144,7 @@ class World:
         self.events: list[tuple[str, str]] = []
         world = self
 
-        class FakeDependencies(Dependencies):
+        class FakeDependencies(ControllerDependencies):
             async def dial(self, target: Target, **_: Any) -> Cluster:
                 await asyncio.sleep(0)
                 client = Cluster([world.etcd], world.cluster_id, quota=world.quota)
@@ -159,7 +159,7 @@ class World:
             events=self,
             leadership=FakeLeadership(),
             clock=self.clock,
-            authority=None,  # of no matter here
+            coexistence=None,  # of no matter here
         )
         self.compactors = Compactors(self.clock, lambda *_: None)
         self.policies = Policies()

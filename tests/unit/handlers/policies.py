@@ -17,8 +17,8 @@ from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.handlers.runtime.authority import Deferral
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Conflict, Unavailable
 from etcdmaint.kube.resources import ObjectRef
@@ -61,15 +61,15 @@ class Api(FakeApi):
         return copy.deepcopy(found)
 
 
-class Defrags(Controller[Tracked]):
+class Defrags(Controller[TrackedObject]):
     """Knows the EtcdDefrags, and carries none out."""
 
     resource = ETCD_DEFRAGS
 
-    def track(self, ref: ObjectRef, obj: Json) -> Tracked:
-        return Tracked(ref, obj)
+    def track(self, ref: ObjectRef, obj: Json) -> TrackedObject:
+        return TrackedObject(ref, obj)
 
-    async def reconcile(self, it: Tracked) -> float | None:
+    async def reconcile(self, tracked: TrackedObject) -> float | None:
         return None
 
 
@@ -83,15 +83,15 @@ class World:
         self.refused: ClusterNotReady | None = None
         self.deferral: Deferral | None = None
         self.checks = 0
-        deps = Dependencies(
+        deps = ControllerDependencies(
             api=self.api,
             clusters=None,
             events=self,
             leadership=FakeLeadership(),
             clock=self.clock,
-            authority=self,
+            coexistence=self,
             queue=RunQueue(limit),
-            list_interval=1e9,
+            list_interval_seconds=1e9,
         )
         self.deps = deps
         self.defrags = Defrags(deps)
@@ -102,7 +102,7 @@ class World:
         """Stands for `EventSink`."""
         self.events.append(reason)
 
-    async def defer_policy(self, obj: Json, writer: str, written: object) -> Deferral | None:
+    async def policy_deferral(self, obj: Json, writer: str, written: object) -> Deferral | None:
         """Stands for `Authority`."""
         return self.deferral
 

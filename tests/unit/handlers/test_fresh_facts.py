@@ -42,7 +42,7 @@ async def test_the_next_regular_measurement_has_the_new_quota(change):
         connection.quota = 4096 * MIB
         asked = connection.metrics_asked
         if change == "run":
-            world.connections.note_run(CLUSTER.key)
+            world.connections.on_run_ended(CLUSTER.key)
         else:
             connection.changed |= change
         count = len(world.policies.measured)
@@ -93,7 +93,7 @@ NEARLY_FULL = {"schedule": None, "when": {"quotaUsageAbove": "80%"}, "rule": {"a
 async def test_sizes_from_before_a_persons_run_trigger_no_other(defragmented, at_once):
     world = World()
     ended = []
-    world.policies.after_run.append(ended.append)
+    world.policies.run_end_listeners.append(ended.append)
     spec = {"clusterRef": world.put(**NEARLY_FULL)["spec"]["clusterRef"]}
     run = world.api.put(ETCD_DEFRAGS, {"metadata": {"name": "by-hand"}, "spec": spec})
     async with world.running():

@@ -233,7 +233,7 @@ def test_the_success_of_a_run_outlasts_its_connection():
     known_runs = runs({"phase": "Complete", "completedAt": EARLY})
     connections = House().connections
     connections._group = object()
-    known_runs.clusters = [connections]
+    known_runs.cluster_controllers = [connections]
     with shown(known_runs.show_metrics) as value:
         assert value("last_success_timestamp_seconds", **OF_RUNS) == unix(EARLY)
 
@@ -309,9 +309,9 @@ def test_a_compacted_cluster_shows_its_revision_and_clock(advanced: datetime | N
 def test_an_object_shows_whether_its_compaction_stalls_and_whether_its_interval_can_be_read(
     world: World,
 ) -> None:
-    stalled: Any = SimpleNamespace(stalled=True, is_withheld=False)
+    stalled: Any = SimpleNamespace(is_stalled=True, is_withheld=False)
     known(world.connections, "etcd").compaction = stalled
-    known(world.clusters, "odd").fault = "5 minutes is no duration"
+    known(world.clusters, "odd").compaction_interval_error = "5 minutes is no duration"
 
     def show() -> None:
         world.connections.show_metrics()
@@ -410,7 +410,7 @@ async def test_the_failure_of_a_run_goes_with_its_connection(reason, stays):
     )
     house, labels = House(), LABELS | {"namespace": "a", "operation": "defragment"}
     house.put(namespace="a")
-    failed.clusters = [house.connections]
+    failed.cluster_controllers = [house.connections]
     with shown(failed.show_metrics) as value:
         assert value("last_failure_timestamp_seconds", **labels), "nothing is listed yet"
         async with house.running():

@@ -97,7 +97,7 @@ def rescued_by_another(it):
 
 
 def flooded(source):
-    return lambda it: setattr(it.store.watch, "flood", Flood(source, 1.0, GIB - 600, GIB))
+    return lambda it: setattr(it.store.flood_watch, "flood", Flood(source, 1.0, GIB - 600, GIB))
 
 
 def braked(it):
@@ -214,13 +214,13 @@ def crd_goes(kind):
     def happens(it):
         for each in it.operator._controllers():
             if each.resource.kind == kind:
-                each.failing.installed = False
+                each.failure_metrics.is_kind_installed = False
 
     return happens
 
 
 def cannot_list(controller, reason="Forbidden"):
-    return lambda it: getattr(it, controller).failing.note_list(reason)
+    return lambda it: getattr(it, controller).failure_metrics.record_list_result(reason)
 
 
 def damage_is_reported(it):
@@ -411,7 +411,7 @@ CAUSES = {
             ("short interval", asks_for_too_short_an_interval, {"compaction_withheld": 1}),
             (
                 "invalid interval",
-                lambda it: setattr(it.etcd, "fault", "soon"),
+                lambda it: setattr(it.etcd, "compaction_interval_error", "soon"),
                 {"compaction_invalid_interval": 1},
             ),
             *(
@@ -528,7 +528,9 @@ CAUSES = {
             15,
         ),
         "an object": Cause(
-            lambda it: it.protections[0].failing.note_attempt("etcd", Forbidden("no")),
+            lambda it: it.protections[0].failure_metrics.record_reconcile_result(
+                "etcd", Forbidden("no")
+            ),
             {'controller_failing{kind="EtcdConnection", operation="reconcile"}': 1},
             15,
         ),

@@ -67,7 +67,7 @@ class Replica:
     def _begin_well(self):
         self.lead(True)
         for each in self.operator._controllers():
-            each.failing.installed = each.resource.kind != "EtcdCluster"
+            each.failure_metrics.is_kind_installed = each.resource.kind != "EtcdCluster"
         self.etcd = self.track(self.connections)
         self.measure()
         self.protected = self.track(self.protections[0])
@@ -78,7 +78,7 @@ class Replica:
         self.policy(Active="Scheduled")
         rows = [{"name": "m", "memberID": f"{MEMBER:016x}", "outcome": "Defragmented"}]
         self.run("good", phase="Complete", completedAt=stamp(-60), members=rows)
-        self.gateway.begin(["pods"])
+        self.gateway.start_series_at_zero(["pods"])
 
     def track(self, controller, name="etcd", **obj):
         metadata = {"namespace": "ns", "name": name, "uid": name, "generation": 1}

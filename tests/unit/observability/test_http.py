@@ -9,7 +9,12 @@ import pytest
 from prometheus_client import REGISTRY
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.observability.http import Checks, application, listen_at, serving
+from etcdmaint.observability.http import (
+    ProbeChecks,
+    parse_listen_address,
+    probes_and_metrics_app,
+    serving,
+)
 from etcdmaint.observability.metrics import DECLARED, StateCollector, StateGauge
 from tests.unit.observability.promtool import complaints
 from tests.unit.observability.reference import documented
@@ -24,9 +29,9 @@ async def asked(port: int, path: str) -> tuple[int, str]:
 
 
 async def test_well_is_200_and_a_failing_check_is_503_with_its_name() -> None:
-    live: Checks = {}
-    ready: Checks = {}
-    app = application(live, ready)
+    live: ProbeChecks = {}
+    ready: ProbeChecks = {}
+    app = probes_and_metrics_app(live, ready)
     async with serving(app, "127.0.0.1:0") as port:
         assert await asked(port, "/healthz") == (200, "ok\n")
         assert await asked(port, "/readyz") == (200, "ok\n")
@@ -38,14 +43,14 @@ async def test_well_is_200_and_a_failing_check_is_503_with_its_name() -> None:
 
 
 async def test_nothing_listens_any_more_when_the_context_is_left() -> None:
-    async with serving(application({}, {}), "127.0.0.1:0") as port:
+    async with serving(probes_and_metrics_app({}, {}), "127.0.0.1:0") as port:
         pass
     with socket.socket() as probe:
         assert probe.connect_ex(("127.0.0.1", port)) != 0
 
 
 async def test_a_port_that_is_taken_is_an_error_and_not_silence() -> None:
-    app = application({}, {})
+    app = probes_and_metrics_app({}, {})
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
@@ -64,19 +69,19 @@ async def test_a_port_that_is_taken_is_an_error_and_not_silence() -> None:
     ],
 )
 def test_a_listen_address_is_host_and_port(text: str, address: tuple[str, int]) -> None:
-    assert listen_at(text) == address
+    assert parse_listen_address(text) == address
 
 
 @pytest.mark.parametrize("text", ["", "8080", "host:", "host:65536", "host:-1", "::1:8080", "h:٣"])
 def test_a_bad_listen_address_names_the_flag(text: str) -> None:
     with pytest.raises(InvalidInput, match="--listen-address"):
-        listen_at(text)
+        parse_listen_address(text)
 
 
 def fill() -> None:
     for metric in DECLARED:
         if isinstance(metric, StateGauge):
-            metric.show(1, *metric._labelnames)
+            metric.add_series(1, *metric._labelnames)
 
 
 @pytest.fixture
@@ -86,7 +91,7 @@ async def scrape() -> str:
         if not isinstance(metric, StateGauge) and metric._labelnames:
             metric.labels(*metric._labelnames)
     collector = StateCollector(fill)
-    async with serving(application({}, {}), "127.0.0.1:0") as port:
+    async with serving(probes_and_metrics_app({}, {}), "127.0.0.1:0") as port:
         status, text = await asked(port, "/metrics")
     REGISTRY.unregister(collector)
     assert status == 200

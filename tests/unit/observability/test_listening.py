@@ -9,11 +9,11 @@ import pytest
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.gateway import server
-from etcdmaint.observability.http import application, serving
+from etcdmaint.observability.http import probes_and_metrics_app, serving
 
 
 def probes(host):
-    return serving(application({}, {}), f"[{host}]:0" if ":" in host else f"{host}:0")
+    return serving(probes_and_metrics_app({}, {}), f"[{host}]:0" if ":" in host else f"{host}:0")
 
 
 @asynccontextmanager

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 import kopf
 import pytest
 
-from etcdmaint.observability.logging import LogFormat, configure
+from etcdmaint.observability.logging import LogFormat, configure_logging
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ def lines(stream: io.StringIO) -> list[dict[str, object]]:
 
 
 def test_a_record_is_one_json_line_with_utc_time_and_its_extras(written: io.StringIO) -> None:
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=written)
     extra = {"run": "a/b", "bytes": 12, "at": datetime(2026, 1, 2, tzinfo=UTC)}
     logging.getLogger("etcdmaint.x").info("two\nlines of %s", "text", extra=extra)
     (line,) = lines(written)
@@ -47,7 +47,7 @@ def test_a_record_is_one_json_line_with_utc_time_and_its_extras(written: io.Stri
 
 
 def test_text_is_one_line_too(written: io.StringIO) -> None:
-    configure(LogFormat.TEXT, stream=written)
+    configure_logging(LogFormat.TEXT, stream=written)
     extra = {"run": "a/b", "why": "not now", "count": 3, "empty": ""}
     logging.getLogger("etcdmaint.x").warning("two\nlines", extra=extra)
     (line,) = written.getvalue().splitlines()
@@ -59,7 +59,7 @@ def test_an_exception_is_its_class_its_message_and_its_places(
     written: io.StringIO, log_format: LogFormat
 ) -> None:
     """No traceback, and with it no source line and no value, reaches a log."""
-    configure(log_format, stream=written)
+    configure_logging(log_format, stream=written)
 
     def log_in(password: str) -> None:
         raise RuntimeError(f"refused after {len(password)} characters")
@@ -76,7 +76,7 @@ def test_an_exception_is_its_class_its_message_and_its_places(
 
 
 def test_the_members_of_a_group_are_told_and_not_just_their_number(written: io.StringIO) -> None:
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=written)
     group = ExceptionGroup("two", [ValueError("one\nthing"), OSError("other")])
     logging.getLogger("x").error("It failed", exc_info=group)
     (line,) = lines(written)
@@ -85,7 +85,7 @@ def test_the_members_of_a_group_are_told_and_not_just_their_number(written: io.S
 
 def test_bytes_and_exceptions_in_extras_are_not_spelled_out(written: io.StringIO) -> None:
     """A stored value or a key would be bytes."""
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=written)
     extra = {"value": b"secret", "seen": {"k": [b"secret", None]}, "cause": OSError("away")}
     logging.getLogger("x").info("Read", extra=extra)
     assert "secret" not in written.getvalue()
@@ -100,7 +100,7 @@ def test_arguments_that_do_not_fit_cost_neither_the_line_nor_a_traceback(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=written)
     # Without pytest's own handlers, which take such a record for a failure.
     root = logging.getLogger()
     monkeypatch.setattr(root, "handlers", root.handlers[-1:])
@@ -113,7 +113,7 @@ def test_arguments_that_do_not_fit_cost_neither_the_line_nor_a_traceback(
 def test_the_object_of_a_kopf_record_is_shown_and_its_settings_are_not(
     written: io.StringIO,
 ) -> None:
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=written)
     reference = {"kind": "EtcdDefrag", "namespace": "a", "name": "b", "uid": "u"}
     # The real ones: kopf's own handler, which is there once somebody imports kopf, looks into them.
     extra = {"settings": kopf.OperatorSettings(), "k8s_skip": False, "k8s_ref": reference}
@@ -126,7 +126,7 @@ def test_the_object_of_a_kopf_record_is_shown_and_its_settings_are_not(
 def test_kopf_is_silent_about_what_went_well_and_loud_about_what_did_not(
     written: io.StringIO,
 ) -> None:
-    configure(LogFormat.JSON, level=logging.DEBUG, stream=written)
+    configure_logging(LogFormat.JSON, level=logging.DEBUG, stream=written)
     kopf = logging.getLogger("kopf.objects")
     kopf.info("Daemon 'x' succeeded.", extra={"k8s_skip": False})
     kopf.error("Daemon 'x' failed.", extra={"k8s_skip": True})
@@ -136,7 +136,7 @@ def test_kopf_is_silent_about_what_went_well_and_loud_about_what_did_not(
 
 def test_an_attempt_that_kopf_makes_again_is_no_error(written: io.StringIO) -> None:
     """Whoever is alerted by errors is not woken by each restart of an API server."""
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=written)
     log = logging.getLogger("kopf._cogs.clients.watching")
     log.error("Request attempt #1 failed; will retry: GET /apis -> TimeoutError()")
     log.error("Request attempt #2 failed; TCP closed; will re-authenticate: GET /apis")
@@ -147,7 +147,7 @@ def test_an_attempt_that_kopf_makes_again_is_no_error(written: io.StringIO) -> N
 
 def test_kinds_that_are_not_installed_are_not_told_by_kopf_as_well(written: io.StringIO) -> None:
     """It would warn at each change of any CRD, on every cluster without cozystack's operator."""
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=written)
     log = logging.getLogger("kopf._core.reactor.observation")
     log.warning("Unresolved resources cannot be served (try creating their CRDs): etcdclusters")
     log.warning("Not enough permissions to watch for resources: …")
@@ -156,7 +156,7 @@ def test_kinds_that_are_not_installed_are_not_told_by_kopf_as_well(written: io.S
 
 def test_the_kubernetes_client_never_prints_bodies(written: io.StringIO) -> None:
     """At DEBUG it would print every Secret that it reads."""
-    configure(LogFormat.JSON, level=logging.DEBUG, stream=written)
+    configure_logging(LogFormat.JSON, level=logging.DEBUG, stream=written)
     logging.getLogger("kubernetes.aio.client.rest").debug("response body: hunter2")
     logging.getLogger("etcdmaint").debug("seen")
     assert [line["message"] for line in lines(written)] == ["seen"]
@@ -164,22 +164,22 @@ def test_the_kubernetes_client_never_prints_bodies(written: io.StringIO) -> None
 
 @pytest.mark.parametrize("library", ["client", "oauthlib.oauth2", "aiohttp.server", "grpc", "new"])
 def test_debug_turns_on_no_library(written: io.StringIO, library: str) -> None:
-    configure(LogFormat.JSON, level=logging.DEBUG, stream=written)
+    configure_logging(LogFormat.JSON, level=logging.DEBUG, stream=written)
     logging.getLogger(library).debug("token: hunter2")
     logging.getLogger("etcdmaint.kube.events").debug("seen")
     assert [line["message"] for line in lines(written)] == ["seen"]
 
 
 def test_a_higher_level_replaces_debug(written: io.StringIO) -> None:
-    configure(LogFormat.JSON, level=logging.DEBUG, stream=written)
-    configure(LogFormat.JSON, level=logging.WARNING, stream=written)
+    configure_logging(LogFormat.JSON, level=logging.DEBUG, stream=written)
+    configure_logging(LogFormat.JSON, level=logging.WARNING, stream=written)
     for level in (logging.DEBUG, logging.INFO, logging.WARNING):
         logging.getLogger("etcdmaint.operator").log(level, "a line")
     assert [line["level"] for line in lines(written)] == ["warning"]
 
 
 def test_configuring_twice_does_not_double_the_lines(written: io.StringIO) -> None:
-    configure(LogFormat.JSON, stream=io.StringIO())
-    configure(LogFormat.JSON, stream=written)
+    configure_logging(LogFormat.JSON, stream=io.StringIO())
+    configure_logging(LogFormat.JSON, stream=written)
     logging.getLogger("x").info("once")
     assert len(lines(written)) == 1

@@ -19,11 +19,11 @@ from etcdmaint.observability.metrics import (
     StateGauge,
 )
 from etcdmaint.observability.observers import (
-    Defragmentations,
-    count_round,
+    DefragRunCounter,
+    count_compaction_round,
     count_rpc,
-    forget_rounds,
     observe_request,
+    remove_round_series,
 )
 
 _ROOT = Path(__file__).parents[3]
@@ -124,7 +124,7 @@ def test_a_run_its_members_and_its_times_are_counted() -> None:
         ("leadership_transfers_total", {"result": "failed"}, 0),
     ]
     before = [max(0, value(f"etcdmaint_{name}", **labels)) for name, labels, _ in series]
-    counts: Instrumentation = Defragmentations()
+    counts: Instrumentation = DefragRunCounter()
     counts.member_finished("Defragmented", "", 1000)
     counts.member_finished("Defragmented", "InferredFromSize", -300)
     counts.member_finished("Skipped", "BelowThreshold", 0)
@@ -149,10 +149,10 @@ def test_known_endings_are_told_from_the_start_so_that_the_first_failure_is_an_i
 def test_the_rounds_of_an_object_begin_at_zero_and_go_with_it() -> None:
     name, cluster = "etcdmaint_compaction_rounds_total", "00000000000000ab"
     a, b = ({"namespace": each, "name": "etcd", "kind": "EtcdConnection"} for each in "ab")
-    count_round(cluster, RoundResult.WON, 0, *a.values())
-    count_round(cluster, RoundResult.WON, 1, *b.values())
+    count_compaction_round(cluster, RoundResult.WON, 0, *a.values())
+    count_compaction_round(cluster, RoundResult.WON, 1, *b.values())
     assert [value(name, cluster=cluster, result="won", **each) for each in (a, b)] == [0, 1]
-    forget_rounds(*a.values())
+    remove_round_series(*a.values())
     assert [value(name, cluster=cluster, result="won", **each) for each in (a, b)] == [-1, 1]
 
 

@@ -30,7 +30,7 @@ async def pause(it):
 
 def trial(it):
     it.protected.condition = it.protector.condition = None
-    it.protected.off = True
+    it.protected.is_protection_off = True
 
 
 async def test_an_ordinary_day_raises_nothing(tmp_path):
@@ -165,7 +165,7 @@ async def test_a_crash_loop_is_seen_without_an_etcdconnection(tmp_path, minutes_
 
     def happens(it):
         without_connections(it)
-        it.clusters.failing.installed = True
+        it.clusters.failure_metrics.is_kind_installed = True
         it.track(it.clusters, "tenant")
 
     up = await page(happens)

@@ -97,7 +97,7 @@ def protect(
     copies can run for one cluster.
     """
     from etcdmaint.cli.protection.protecting import serve
-    from etcdmaint.observability.logging import LogFormat, configure
+    from etcdmaint.observability.logging import LogFormat, configure_logging
     from etcdmaint.protection.early_compaction.growth import Retention
     from etcdmaint.protection.protector import AllowedActions
 
@@ -108,7 +108,7 @@ def protect(
     connection.keep_to_one_cluster(
         "start `etcdmaint protect` again with --cluster-id={id}", cluster_id or 0
     )
-    configure(LogFormat(log_format))
+    configure_logging(LogFormat(log_format))
     interval = compaction_interval or 0.0
     retention = Retention(keep, keep_when_critical or keep, interval, regular_needs_room=True)
     allowed = AllowedActions(retention, rescue=not no_rescue)

@@ -68,9 +68,9 @@ def _counter(listen_address: str | None) -> RoundCounter:
     """Return the function that counts compaction rounds. Without /metrics, it does nothing."""
     if listen_address is None:
         return lambda *_: None
-    from etcdmaint.observability.observers import count_round
+    from etcdmaint.observability.observers import count_compaction_round
 
-    return count_round
+    return count_compaction_round
 
 
 def _with_counters(deps: RunDependencies, name: str) -> RunDependencies:
@@ -91,7 +91,7 @@ async def _serve_metrics(
 ) -> int:
     """Serve /metrics and the probes until `stack` closes, and return the port."""
     # Only /metrics needs aiohttp and the Prometheus client, which take long to load.
-    from etcdmaint.observability.http import application, serving
+    from etcdmaint.observability.http import probes_and_metrics_app, serving
     from etcdmaint.observability.metrics import StateCollector
     from etcdmaint.observability.protection import (
         show_flood,
@@ -105,8 +105,10 @@ async def _serve_metrics(
         show_protection(service.protector, service.protector.condition, "", name, KIND)
         show_last_rescue(service.protector.incidents, SystemClock().now(), "", name, KIND)
         show_flood(service.watch.flood, SystemClock().now(), "", name, KIND)
-        show_volumes(service.protector.sampler, target, "", name, KIND, pages=service.metrics)
+        show_volumes(
+            service.protector.sampler, target, "", name, KIND, member_metrics=service.metrics
+        )
         show_sizes(service.protector.sampler, service.cluster, "", name, KIND)
 
     StateCollector(show)
-    return await stack.enter_async_context(serving(application({}, {}), listen_address))
+    return await stack.enter_async_context(serving(probes_and_metrics_app({}, {}), listen_address))

@@ -8,7 +8,7 @@ from __future__ import annotations
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import InvalidInput
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
-from etcdmaint.handlers.compaction.interval import interval_of
+from etcdmaint.handlers.compaction.interval import parse_interval_seconds
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 
 
@@ -17,34 +17,34 @@ class ClusterController(ClusterObjectController):
 
     resource = ETCD_CLUSTERS
 
-    async def reconcile(self, it: ClusterObject) -> float:
+    async def reconcile(self, tracked: ClusterObject) -> float:
         """Compact the cluster if its annotation asks for it, and measure it if a policy acts on it."""
-        interval = self._interval(it)
+        interval = self._interval(tracked)
         measurement = None
-        if self._policies.watches(it.ref):
-            measurement = await self.measure(it)
+        if self._policies.needs_measurements(tracked.ref):
+            measurement = await self.measure(tracked)
         elif interval:
-            await it.etcd.open(it.generation)
-        it.measurement = measurement
-        compacting = await it.compaction.reconcile(it.obj, interval)
+            await tracked.etcd.open(tracked.generation)
+        tracked.measurement = measurement
+        compacting = await tracked.compaction.reconcile(tracked.obj, interval)
         if measurement is not None:
             measurement.compacting = compacting
-            self._share_compaction_state(it, measurement, api_server=False)
+            self._share_compaction_state(tracked, measurement, api_server=False)
         elif not interval:
-            await it.etcd.close()
+            await tracked.etcd.close()
             return self._intervals.interval  # a policy may name it later
-        compactor = it.compaction.compactor
+        compactor = tracked.compaction.compactor
         if compactor is not None and compactor.progress.error is not None:
-            it.etcd.distrust()
-        return self._intervals.interval if it.etcd.client else self._intervals.retry
+            tracked.etcd.reread_everything()
+        return self._intervals.interval if tracked.etcd.client else self._intervals.retry
 
     def _interval(self, tracked: ClusterObject) -> float:
         """Return the seconds between two compactions, or 0 for none. An invalid annotation gets one Event."""
         try:
-            interval = interval_of(self.resource, tracked.obj)
+            interval = parse_interval_seconds(self.resource, tracked.obj)
         except InvalidInput as error:
-            if tracked.fault != str(error):
-                tracked.fault = str(error)
+            if tracked.compaction_interval_error != str(error):
+                tracked.compaction_interval_error = str(error)
                 self._deps.events.post(
                     tracked.ref,
                     EventSeverity.WARNING,
@@ -52,5 +52,5 @@ class ClusterController(ClusterObjectController):
                     f"Not compacted: {error}",
                 )
             return 0.0
-        tracked.fault = ""
+        tracked.compaction_interval_error = ""
         return interval

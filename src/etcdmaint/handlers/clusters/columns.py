@@ -37,7 +37,7 @@ _PROBLEM_STATUSES: Final = {
 """The statuses with which each condition reports a problem, the most urgent condition first."""
 
 
-def columns(
+def status_columns(
     members: Sequence[ConnectionMember], conditions: Sequence[Mapping[str, Any]]
 ) -> dict[str, str | None]:
     """Return the columns by their field names. The sizes are those of the member nearest its quota.

@@ -5,7 +5,7 @@ An EtcdConnection asks by its spec, and an EtcdCluster by an annotation. Their c
 *round* in each interval: all compactors of the etcd hold an election through a key, and the winner compacts.
 
 The winner *announces* its compaction in that key before it compacts, and may then fail. So `progress` has what
-a compactor knows of the election, and `progress.announcements` what etcd is known to have done. `etcd.witness`
+a compactor knows of the election, and `progress.announcements` what etcd is known to have done. `etcd.compaction_observer`
 observes how far etcd is compacted.
 """
 
@@ -27,28 +27,28 @@ from etcdmaint.compaction.progress import Progress, longest_gap_seconds
 from etcdmaint.errors import EtcdError, EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.etcd.types import format_id
-from etcdmaint.handlers.compaction.interval import wanted_interval
+from etcdmaint.handlers.compaction.interval import active_interval_seconds
 from etcdmaint.handlers.compaction.restarts import CompactionWait
 from etcdmaint.handlers.monitor.etcd_monitor import EtcdMonitor
-from etcdmaint.handlers.monitor.surveyor import PROBE_TIMEOUT
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.monitor.surveyor import HEALTH_READ_TIMEOUT_SECONDS
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
-from etcdmaint.observability.observers import forget_rounds
+from etcdmaint.observability.observers import remove_round_series
 from etcdmaint.protection.rescue.copies import RoundDiskCheck
 from etcdmaint.quantities import format_duration
 
 STALLED: Final = "CompactionStalled"
-TOO_SHORT: Final = "IntervalTooShort"
+INTERVAL_TOO_SHORT: Final = "IntervalTooShort"
 _STARTING: Final = "Starting"
 
 
 class CompactionRequest:
     """Keeps one object in the compaction election, and reports how compaction goes.
 
-    - `told`: the reason of the object's condition Compacting, as an earlier process has left it.
+    - `last_reported_reason`: the reason of the object's condition Compacting, as an earlier process has left it.
     - `is_wanted`: is asked before each round whether the object still asks for it.
     - `posts_events`: true in the leading replica. That also checks whether other compactors do what they
       announce.
@@ -60,11 +60,11 @@ class CompactionRequest:
 
     def __init__(
         self,
-        deps: Dependencies,
+        deps: ControllerDependencies,
         compactors: Compactors,
         ref: ObjectRef,
         etcd: EtcdMonitor,
-        told: str,
+        last_reported_reason: str,
         is_wanted: Callable[[], Awaitable[bool]],
         *,
         posts_events: bool = True,
@@ -78,17 +78,19 @@ class CompactionRequest:
         self._is_wanted = is_wanted
         self._posts_events = posts_events
         self._participant: Participant | None = None
-        self._round_check = RoundDiskCheck(deps.clock, PROBE_TIMEOUT)
+        self._round_check = RoundDiskCheck(deps.clock, HEALTH_READ_TIMEOUT_SECONDS)
         self._asked_at: float | None = None
         """Since when compaction has been asked for, or None if it is not, or is withheld."""
         self._followed: Progress | None = None
         """The compactor's progress that `_confirm` has last compared with etcd."""
         self._wait: CompactionWait | None = None
-        self._told = told if told in (STALLED, TOO_SHORT) else ""
+        self._told = (
+            last_reported_reason if last_reported_reason in (STALLED, INTERVAL_TOO_SHORT) else ""
+        )
         """The reason of the last Warning, until compaction works again."""
 
     @property
-    def stalled(self) -> bool | None:
+    def is_stalled(self) -> bool | None:
         """Whether nothing was compacted for more than two intervals. None if compaction is off or withheld."""
         return None if self._asked_at is None else self._told == STALLED
 
@@ -128,16 +130,18 @@ class CompactionRequest:
             self._post_event(condition)
         return condition
 
-    def is_current(self, obj: Json) -> bool:
+    def uses_wanted_interval(self, obj: Json) -> bool:
         """Return whether the object still asks for the interval in use. `reconcile` can lag behind an edit."""
         joined = self._participant
-        return joined is not None and joined.interval == wanted_interval(self._ref.resource, obj)
+        return joined is not None and joined.interval == active_interval_seconds(
+            self._ref.resource, obj
+        )
 
     def release(self) -> None:
         """Stop, and remove the object's metrics of rounds, unless this process still runs rounds for it."""
         self.stop()
         if not any(each.owner == self._ref.key for each in self._compactors):
-            forget_rounds(*self._ref.key)
+            remove_round_series(*self._ref.key)
 
     def stop(self) -> None:
         """Leave the election, and forget the request."""
@@ -179,11 +183,13 @@ class CompactionRequest:
             return
         progress = compactor.progress
         if self._followed is not None and self._followed is not progress:
-            etcd.witness.forget()  # etcd was restored, or is another cluster
+            etcd.compaction_observer.forget()  # etcd was restored, or is another cluster
         self._followed = progress
         # The newest revision of etcd that the compactor knows of.
         head = max(progress.key_revision, compactor.state.revision)
-        await progress.announcements.confirm(etcd.witness, etcd.client, progress.interval, head)
+        await progress.announcements.confirm(
+            etcd.compaction_observer, etcd.client, progress.interval, head
+        )
 
     async def _continue_wait(self, obj: Json, interval: float) -> None:
         """Update the wait for a compaction, which outlasts restarts. Report it if an overdue one has ended."""
@@ -213,7 +219,7 @@ class CompactionRequest:
     def _condition_across_restarts(self, compactor: Compactor) -> Condition:
         """Return the compactor's condition, but count the wait of earlier leaders while it is starting."""
         progress = compactor.progress
-        condition = condition_of(progress, compactor.in_use.user)
+        condition = compacting_condition(progress, compactor.in_use.user)
         wait = self._wait
         # `wait.awaited` says since when a compaction is awaited. The status keeps that across restarts.
         if condition.reason != _STARTING or wait is None or wait.awaited is None:
@@ -228,7 +234,7 @@ class CompactionRequest:
 
     def _post_event(self, condition: Condition) -> None:
         """Post one Event when compaction stops, and one when it works again."""
-        if condition.reason in (STALLED, TOO_SHORT) and condition.reason != self._told:
+        if condition.reason in (STALLED, INTERVAL_TOO_SHORT) and condition.reason != self._told:
             self._told = condition.reason
             self._deps.events.post(
                 self._ref, EventSeverity.WARNING, condition.reason, condition.message
@@ -245,13 +251,13 @@ def show_compactors(compactors: Iterable[Compactor]) -> None:
     for compactor in compactors:
         labels = (format_id(compactor.cluster_id), *compactor.owner)
         progress = compactor.progress
-        metrics.COMPACTION_CLOCK.show(progress.key_version or None, *labels)
+        metrics.COMPACTION_CLOCK.add_series(progress.key_version or None, *labels)
         outcome = progress.announcements
         # A standby does not check the rounds that others win, so its own figures may be long outdated. Export
         # them only if this replica checks (`is_followed`), or no announcement is `pending`.
         if outcome.is_followed or not outcome.pending:
-            metrics.COMPACTION_REVISION.show(outcome.revision or None, *labels)
-            metrics.COMPACTION_LAST_SUCCESS.show(outcome.at, *labels)
+            metrics.COMPACTION_REVISION.add_series(outcome.revision or None, *labels)
+            metrics.COMPACTION_LAST_SUCCESS.add_series(outcome.at, *labels)
 
 
 async def _stores_kubernetes(etcd: EtcdMonitor) -> bool:
@@ -266,7 +272,7 @@ async def _stores_kubernetes(etcd: EtcdMonitor) -> bool:
     return bool(result.kvs)
 
 
-def condition_of(progress: Progress, user: str) -> Condition:
+def compacting_condition(progress: Progress, user: str) -> Condition:
     """Return the condition Compacting for a compactor's progress. `user` is its etcd user, or ""."""
     every = format_duration(progress.interval)
     # Others announce compactions, but etcd has shown none of them for two intervals.
@@ -340,7 +346,7 @@ def _explain(error: EtcdmaintError, user: str) -> str:
 def _too_short(interval: float) -> Condition:
     return Condition(
         False,
-        TOO_SHORT,
+        INTERVAL_TOO_SHORT,
         f"Not compacted every {format_duration(interval)}: Kubernetes objects are stored here, and API "
         "servers promise their watchers 5m of history. Set an interval of at least 5m.",
     )

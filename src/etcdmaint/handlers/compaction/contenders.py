@@ -26,9 +26,9 @@ from etcdmaint.compaction.compactor import Compactors
 from etcdmaint.errors import EtcdError
 from etcdmaint.handlers.compaction.compactors import CompactionRequest
 from etcdmaint.handlers.compaction.controller import CompactingController, Contender
-from etcdmaint.handlers.compaction.interval import wanted_interval
+from etcdmaint.handlers.compaction.interval import active_interval_seconds
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 
@@ -38,11 +38,11 @@ class ContenderController(CompactingController[Contender]):
 
     The base class calls `track` for a new object, and then `reconcile`, again after the seconds that it
     returns. Its `may_compact` is asked before each round. While the process lacks CPU time, it delays a
-    reconcile for which `routine_for` returns a cluster, in favour of a *rescue*: the work to free a full etcd.
+    reconcile for which `cluster_if_delayable` returns a cluster, in favour of a *rescue*: the work to free a full etcd.
     """
 
     def __init__(
-        self, deps: Dependencies, compactors: Compactors, intervals: ConnectionIntervals
+        self, deps: ControllerDependencies, compactors: Compactors, intervals: ConnectionIntervals
     ) -> None:
         super().__init__(deps)
         self._compactors = compactors
@@ -60,26 +60,26 @@ class ContenderController(CompactingController[Contender]):
         )
         return Contender(ref, obj, etcd=etcd, compaction=request)
 
-    def routine_for(self, it: Contender) -> ClusterKey | None:
+    def cluster_if_delayable(self, tracked: Contender) -> ClusterKey | None:
         """Return the cluster while it is not connected. Only the attempt to connect may wait for a rescue."""
-        return it.ref.key if it.etcd.client is None else None
+        return tracked.ref.key if tracked.etcd.client is None else None
 
-    async def reconcile(self, it: Contender) -> float | None:
+    async def reconcile(self, tracked: Contender) -> float | None:
         """Stay connected and in the election, for as long as the object asks for compaction."""
-        if not (interval := wanted_interval(self.resource, it.obj)):
-            it.compaction.stop()
-            await it.etcd.close()
+        if not (interval := active_interval_seconds(self.resource, tracked.obj)):
+            tracked.compaction.stop()
+            await tracked.etcd.close()
             return None
-        compactor = it.compaction.compactor
-        # The last round has failed. `distrust` has the object, its Secrets and the member list read again.
+        compactor = tracked.compaction.compactor
+        # The last round has failed. `reread_everything` has the object, its Secrets and the member list read again.
         if compactor is not None and compactor.progress.error is not None:
-            it.etcd.distrust()
-        await it.etcd.open(it.generation)
+            tracked.etcd.reread_everything()
+        await tracked.etcd.open(tracked.generation)
         try:
-            await it.compaction.reconcile(it.obj, interval)
+            await tracked.compaction.reconcile(tracked.obj, interval)
         except EtcdError:  # the leader reports it
-            it.etcd.distrust()
-        return self._intervals.interval if it.etcd.client else self._intervals.retry
+            tracked.etcd.reread_everything()
+        return self._intervals.interval if tracked.etcd.client else self._intervals.retry
 
 
 class ConnectionContenders(ContenderController):

@@ -10,12 +10,12 @@ from typing import TypeVar
 
 from etcdmaint.handlers.compaction.compactors import CompactionRequest
 from etcdmaint.handlers.monitor.etcd_monitor import EtcdMonitor
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.observability.reclaimed import forget_reclaimed
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.observability.reclaimed import remove_reclaimed_series
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Contender(Tracked):
+class Contender(TrackedObject):
     """Holds the connection and the compaction request of one EtcdConnection or EtcdCluster."""
 
     etcd: EtcdMonitor
@@ -28,23 +28,23 @@ T = TypeVar("T", bound=Contender)
 class CompactingController(Controller[T]):
     """Keeps a connection and a request for compaction for each object."""
 
-    polls = True
-    paced = True
+    aligns_wakeups = True
+    may_be_throttled = True
 
     async def may_compact(self, uid: str) -> bool:
         """Return whether the object still asks for compaction at this interval, just before a round."""
         if not await self._is_wanted(uid):
             return False
         tracked = self._tracked[uid]
-        return tracked.compaction.is_current(tracked.obj)
+        return tracked.compaction.uses_wanted_interval(tracked.obj)
 
     def on_delete(self, uid: str) -> None:
         """Forget the object, and remove the metrics of the bytes that its members have reclaimed."""
         if tracked := self._tracked.get(uid):
-            forget_reclaimed(tracked.ref.key)
+            remove_reclaimed_series(tracked.ref.key)
         super().on_delete(uid)
 
-    async def release(self, it: T) -> None:
+    async def release(self, tracked: T) -> None:
         """Leave the election, and close the connection."""
-        it.compaction.release()
-        await it.etcd.close()
+        tracked.compaction.release()
+        await tracked.etcd.close()

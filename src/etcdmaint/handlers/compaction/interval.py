@@ -11,7 +11,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.client import Json
 
 
-def interval_of(resource: Resource, obj: Json) -> float:
+def parse_interval_seconds(resource: Resource, obj: Json) -> float:
     """Return the seconds between two compactions, 0 for none. Raises InvalidInput."""
     if resource == ETCD_CONNECTIONS:
         compaction = EtcdConnection.parse(obj).spec.compaction
@@ -22,12 +22,12 @@ def interval_of(resource: Resource, obj: Json) -> float:
     )
 
 
-def wanted_interval(resource: Resource, obj: Json) -> float:
-    """Return the interval as `interval_of` does, but 0 if the object is invalid, paused or being deleted."""
+def active_interval_seconds(resource: Resource, obj: Json) -> float:
+    """Return the interval as `parse_interval_seconds` does, but 0 if the object is invalid, paused or being deleted."""
     metadata = obj["metadata"]
     if metadata.get("deletionTimestamp") or is_paused(metadata.get("annotations")):
         return 0.0
     try:
-        return interval_of(resource, obj)
+        return parse_interval_seconds(resource, obj)
     except InvalidInput:
         return 0.0

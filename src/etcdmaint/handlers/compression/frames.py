@@ -44,8 +44,8 @@ from etcdmaint.handlers.compression.controller import (
     TrackedConfiguration,
 )
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.room.fit import keeps_headroom
 from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 from etcdmaint.kube.client import Json, NotFound
@@ -73,25 +73,25 @@ _CHECKS_PER_COUNT: Final = 6
 
 
 @dataclass(slots=True, eq=False)
-class FrameState(Tracked):
+class FrameState(TrackedObject):
     """Holds what is known of the frames in one EtcdConnection's etcd.
 
-    - `used`: whether gateways are or were configured for this etcd.
+    - `has_had_gateways`: whether gateways are or were configured for this etcd.
     - `keys`: the gateways' policy, records and markers in etcd. None while this etcd is not watched.
-    - `keeper`: maintains the gateways' policy while no configuration controls it.
-    - `counted`: the resources that were stopped at the last count of frames. None before the first count.
-    - `count_due`: the monotonic time of the next count.
-    - `growth`: by how many bytes etcd's file would grow if the counted frames were stored uncompressed.
+    - `orphan_policy_publisher`: maintains the gateways' policy while no configuration controls it.
+    - `counted_resources`: the resources that were stopped at the last count of frames. None before the first count.
+    - `next_count_at`: the monotonic time of the next count.
+    - `uncompressed_growth_bytes`: by how many bytes etcd's file would grow if the counted frames were stored uncompressed.
     - `conditions`: the last findings. They go into Events and metrics, and into no status.
     """
 
-    used: bool = False
+    has_had_gateways: bool = False
     keys: GatewayKeys | None = None
-    checker: RouteChecker | None = None
-    keeper: GatewayPublisher | None = None
-    counted: list[str] | None = None
-    count_due: float = 0.0
-    growth: int = 0
+    route_checker: RouteChecker | None = None
+    orphan_policy_publisher: GatewayPublisher | None = None
+    counted_resources: list[str] | None = None
+    next_count_at: float = 0.0
+    uncompressed_growth_bytes: int = 0
     conditions: dict[str, Condition] = field(default_factory=dict)
 
 
@@ -99,15 +99,15 @@ class FrameController(Controller[FrameState]):
     """Checks each EtcdConnection that has spec.kubernetesStorage, or whose etcd has had gateways.
 
     The base class calls `track` for a new EtcdConnection, and then `reconcile`: again after the seconds that it
-    returns, or on `changed.set()`. Iterating over a controller yields the states of its objects. So
-    `_configurations` yields the StorageCompressionConfigurations, which are all known once it is `listed`.
+    returns, or on `reconcile_requested.set()`. Iterating over a controller yields the states of its objects. So
+    `_configurations` yields the StorageCompressionConfigurations, which are all known once it is `has_listed_all`.
     """
 
     resource = ETCD_CONNECTIONS
 
     def __init__(
         self,
-        deps: Dependencies,
+        deps: ControllerDependencies,
         intervals: CompressionIntervals,
         configurations: CompressionController,
     ) -> None:
@@ -118,43 +118,47 @@ class FrameController(Controller[FrameState]):
 
     def track(self, ref: ObjectRef, obj: Json) -> FrameState:
         """Return the state for a new EtcdConnection. All that a restart must know is in etcd."""
-        return FrameState(ref, obj, used=any(_controls(each, ref) for each in self._configurations))
+        return FrameState(
+            ref, obj, has_had_gateways=any(_controls(each, ref) for each in self._configurations)
+        )
 
     def _on_configuration(self, configuration: TrackedConfiguration, _: bool) -> None:
         """Begin to watch the EtcdConnection for which a configuration asks for gateways."""
         for state in self:
-            if not state.used and _controls(configuration, state.ref):
-                state.used = True
-                state.changed.set()
+            if not state.has_had_gateways and _controls(configuration, state.ref):
+                state.has_had_gateways = True
+                state.reconcile_requested.set()
 
-    async def reconcile(self, it: FrameState) -> float | None:
+    async def reconcile(self, tracked: FrameState) -> float | None:
         """Check the etcd (`_examine`), and post a Warning for each new problem."""
-        if it.deleting or not (it.used or "kubernetesStorage" in nested_mapping(it.obj, "spec")):
+        if tracked.is_being_deleted or not (
+            tracked.has_had_gateways or "kubernetesStorage" in nested_mapping(tracked.obj, "spec")
+        ):
             return None
-        ref = ClusterRef(kind=ClusterKind.ETCD_CONNECTION, name=it.ref.name)
+        ref = ClusterRef(kind=ClusterKind.ETCD_CONNECTION, name=tracked.ref.name)
         try:
-            target = await self._deps.clusters.find(it.ref.namespace, ref)
+            target = await self._deps.clusters.find(tracked.ref.namespace, ref)
             async with await self._deps.dial(
                 target, timeout=self._intervals.rpc_timeout
             ) as cluster:
-                conditions = await self._examine(it, cluster, target)
+                conditions = await self._examine(tracked, cluster, target)
         except EtcdmaintError:
-            it.keys = None
-            if it.used:
+            tracked.keys = None
+            if tracked.has_had_gateways:
                 raise
             # No gateway is known here, and the EtcdConnection's status already reports the error.
-            return self._intervals.routes
+            return self._intervals.route_check
         for kind, condition in conditions.items():
-            previous = it.conditions.get(kind)
+            previous = tracked.conditions.get(kind)
             if condition.status is False and (
                 previous is None or previous.reason != condition.reason
             ):
                 self._deps.events.post(
-                    it.ref, EventSeverity.WARNING, condition.reason, condition.message
+                    tracked.ref, EventSeverity.WARNING, condition.reason, condition.message
                 )
-        it.conditions = conditions
-        # `interval` is the short period (30 s by default), and `routes` the long one between checks of routes.
-        return self._intervals.interval if it.used else self._intervals.routes
+        tracked.conditions = conditions
+        # `interval` is the short period (30 s by default), and `route_check` the long one between checks of routes.
+        return self._intervals.interval if tracked.has_had_gateways else self._intervals.route_check
 
     async def _examine(
         self, state: FrameState, cluster: ClusterClient, target: Target
@@ -169,7 +173,7 @@ class FrameController(Controller[FrameState]):
         if not (keys.stored or keys.records or keys.marked_resources):
             state.keys = keys
             return {}
-        state.used = True
+        state.has_had_gateways = True
         if await why_not_proven_own_etcd(cluster, self._deps.api, prefix, timeout=timeout):
             # This may be another cluster's etcd, whose API servers cannot be checked from here.
             state.keys = None
@@ -181,7 +185,7 @@ class FrameController(Controller[FrameState]):
             keys = await read_keys(cluster, prefix)
             kept = keys.policy.compressed_or_paused
         else:
-            state.keeper = None
+            state.orphan_policy_publisher = None
         state.keys = keys = await self._update_markers(state, cluster, keys)
         conditions = {}
         if kept:
@@ -198,24 +202,29 @@ class FrameController(Controller[FrameState]):
             conditions["Compressing"] = Condition(False, "CompressionStopped", message)
         conditions |= await self._readable(state, cluster, keys, kept)
         if stopped:
-            conditions["Reversible"] = await _reversible(cluster, target, state.growth)
+            conditions["Reversible"] = await _reversible(
+                cluster, target, state.uncompressed_growth_bytes
+            )
         return conditions
 
     async def _keep_policy(
         self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys
     ) -> None:
         """Maintain a policy that no configuration controls, or remove it if API servers have taken over."""
-        if state.keeper is None or state.keeper.prefix != keys.prefix:
-            state.keeper = GatewayPublisher(
-                self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
+        if (
+            state.orphan_policy_publisher is None
+            or state.orphan_policy_publisher.prefix != keys.prefix
+        ):
+            state.orphan_policy_publisher = GatewayPublisher(
+                self._deps.api, self._deps.clock, keys.prefix, self._intervals.route_check
             )
         is_in_use = keys.records and keys.policy.compress
         is_obsolete = not is_in_use and await self._api_servers_compress()
         self._deps.leadership.assert_held()
         if is_obsolete:
-            await state.keeper.withdraw(cluster)
+            await state.orphan_policy_publisher.remove_policy(cluster)
         else:
-            await state.keeper.keep(cluster)
+            await state.orphan_policy_publisher.maintain_orphan_policy(cluster)
 
     async def _api_servers_compress(self) -> bool:
         """Return whether all API servers need no gateway, and one has loaded a policy file of its own."""
@@ -228,7 +237,7 @@ class FrameController(Controller[FrameState]):
 
         One may have been deleted while no operator ran. An operator for single namespaces can never be certain.
         """
-        if self._deps.namespaces or not self._configurations.listed:
+        if self._deps.namespaces or not self._configurations.has_listed_all:
             return False
         if any(controls_gateways(each.obj) for each in self._configurations):
             return False
@@ -247,20 +256,20 @@ class FrameController(Controller[FrameState]):
         with_frames: Sequence[str] = ()
         if (
             not keys.records
-            and (stopped or state.counted is None)
+            and (stopped or state.counted_resources is None)
             and await self._api_servers_read_frames()
         ):
             # No gateway runs, and no API server needs one. Remove the markers without a count.
-            state.counted = []
+            state.counted_resources = []
         # Count once at the start. Count again if other resources are stopped now, or the last count is old.
-        elif state.counted is None or (
-            stopped and (stopped != state.counted or now >= state.count_due)
+        elif state.counted_resources is None or (
+            stopped and (stopped != state.counted_resources or now >= state.next_count_at)
         ):
             count = FrameCount(Keyspace(keys.prefix.encode()))
             # Earlier releases wrote no markers, so the first count is of everything.
             prefixes = (
                 [count.keyspace.root]
-                if state.counted is None
+                if state.counted_resources is None
                 else map(keys.prefix_of, keys.resources)
             )
             progress = ScanProgress(merge_ranges([(each, prefix_end(each)) for each in prefixes]))
@@ -269,10 +278,10 @@ class FrameController(Controller[FrameState]):
                 self._deps, cluster, DEFAULT_AUDIT_BYTES_PER_SECOND, timeout
             ).feed(progress, count.add)
             with_frames = list(count.resources)
-            state.growth = count.file_growth
-            state.count_due = now + _CHECKS_PER_COUNT * self._intervals.routes
+            state.uncompressed_growth_bytes = count.file_growth
+            state.next_count_at = now + _CHECKS_PER_COUNT * self._intervals.route_check
         else:
-            state.counted = stopped
+            state.counted_resources = stopped
             return keys
         self._deps.leadership.assert_held()
         await mark(cluster, keys, with_frames)
@@ -280,7 +289,7 @@ class FrameController(Controller[FrameState]):
             await unmark(cluster, keys, name)
         keys = await read_keys(cluster, keys.prefix)
         # Remember only those found with frames. So any other that is still stopped causes a new count.
-        state.counted = [name for name in keys.stopped if name in with_frames]
+        state.counted_resources = [name for name in keys.stopped if name in with_frames]
         return keys
 
     async def _api_servers_read_frames(self) -> bool:
@@ -301,15 +310,19 @@ class FrameController(Controller[FrameState]):
         names = {*keys.stopped, *kept}
         for each in self._configurations:
             gateways = StorageCompressionStatus.from_object(each.obj).gateways
-            if each.etcd.cluster_id == cluster.cluster_id and gateways and not each.deleting:
+            if (
+                each.etcd.cluster_id == cluster.cluster_id
+                and gateways
+                and not each.is_being_deleted
+            ):
                 names.difference_update(gateways.verified)
         if not names:
             return {}
-        if state.checker is None or state.checker.prefix != keys.prefix:
-            state.checker = RouteChecker(
-                self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
+        if state.route_checker is None or state.route_checker.prefix != keys.prefix:
+            state.route_checker = RouteChecker(
+                self._deps.api, self._deps.clock, keys.prefix, self._intervals.route_check
             )
-        routes = await probe_routes(state.checker, cluster, sorted(names))
+        routes = await probe_routes(state.route_checker, cluster, sorted(names))
         direct = {address for each in routes.values() for address in each.bypassing_addresses}
         old = await servers_before_1_38(self._deps.api, direct) if direct else ()
         # `reads_now`: each API server was seen to use a gateway, or is not `old` (before 1.38) and needs none.
@@ -334,13 +347,15 @@ class FrameController(Controller[FrameState]):
             if state.keys is None:
                 continue
             labels = state.ref.namespace, state.ref.name
-            metrics.GATEWAY_RESOURCES.show(len(state.keys.resources), *labels)
+            metrics.GATEWAY_RESOURCES.add_series(len(state.keys.resources), *labels)
             for kind, condition in state.conditions.items():
                 status = "Unknown" if condition.status is None else str(condition.status)
-                metrics.GATEWAY_CONDITION.show(1, *labels, kind, status, condition.reason)
+                metrics.GATEWAY_CONDITION.add_series(1, *labels, kind, status, condition.reason)
             for record in state.keys.records:
                 for resource, damaged_at in record.damaged_at.items():
-                    metrics.GATEWAY_LAST_DAMAGE.show(damaged_at, *labels, record.name, resource)
+                    metrics.GATEWAY_LAST_DAMAGE.add_series(
+                        damaged_at, *labels, record.name, resource
+                    )
 
 
 def _controls(configuration: TrackedConfiguration, connection: ObjectRef) -> bool:

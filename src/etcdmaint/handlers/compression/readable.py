@@ -16,7 +16,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.reconcile.advice import WATCH_ALL_NAMESPACES_ADVICE
@@ -43,7 +43,7 @@ class ReadableCheck:
     Routes without a fault are checked again after `every` seconds.
     """
 
-    def __init__(self, deps: Dependencies, prefix: str, every: float) -> None:
+    def __init__(self, deps: ControllerDependencies, prefix: str, every: float) -> None:
         self.prefix = prefix
         self._deps = deps
         self._every = every
@@ -53,62 +53,73 @@ class ReadableCheck:
         self._evidence: object = None
 
     async def observe(
-        self, seen: RolloutState, cluster: ClusterClient, checked: Mapping[str, GatewayRoutes]
+        self,
+        observation: RolloutState,
+        cluster: ClusterClient,
+        checked: Mapping[str, GatewayRoutes],
     ) -> RolloutState:
-        """Return the observation `seen` with the resources that have frames, and with the condition Readable.
+        """Return the observation `observation` with the resources that have frames, and with the condition Readable.
 
         `checked` has the routes that the gateways' condition Converged already reports on. Those resources are
         searched only if an API server bypasses the gateways.
         """
         # After a new audit or a new gateway policy, search again at once.
-        evidence = seen.audit, seen.gateways and seen.gateways.policy_revision
+        evidence = observation.audit, observation.gateways and observation.gateways.policy_revision
         if evidence != self._evidence:
             self._evidence = evidence
             self._next_search_at = {}
         routes = {stored_name(name): each for name, each in checked.items()}
         names = [
-            n for n in seen.resources_maybe_compressed if n not in routes or routes[n].is_bypassed
+            n
+            for n in observation.resources_maybe_compressed
+            if n not in routes or routes[n].is_bypassed
         ]
         try:
             with_frames = [name for name in names if await self._finds(cluster, name, is_frame)]
-            seen = replace(
-                seen,
+            observation = replace(
+                observation,
                 resources_found_compressed=tuple(
                     name for name in with_frames if name not in routes
                 ),
             )
             # From Kubernetes 1.38 on, an API server reads frames itself.
-            if not has_server_before_1_38(seen):
-                return seen
+            if not has_server_before_1_38(observation):
+                return observation
             bypassed = {name: routes[name] for name in with_frames if name in routes}
-            condition = await self._judge(seen, cluster, bypassed) if with_frames else None
-            return replace(seen, readable=condition or await self._find_hidden(seen, cluster))
+            condition = await self._judge(observation, cluster, bypassed) if with_frames else None
+            return replace(
+                observation, readable=condition or await self._find_hidden(observation, cluster)
+            )
         except EtcdmaintError as error:
             message = (
                 f"it is not known whether every API server can read {format_list(names)}: {error}"
             )
-            return replace(seen, readable=Condition(None, error.reason, message))
+            return replace(observation, readable=Condition(None, error.reason, message))
 
     async def _judge(
-        self, facts: RolloutState, cluster: ClusterClient, bypassed: dict[str, GatewayRoutes]
+        self, observation: RolloutState, cluster: ClusterClient, bypassed: dict[str, GatewayRoutes]
     ) -> Condition | None:
         """Check the routes of the resources with frames, and return a condition if there is a problem."""
         # An operator that watches single namespaces may not check the API servers.
-        if facts.watches_single_namespaces:
+        if observation.watches_single_namespaces:
             return Condition(
                 None,
                 "ApiServerUnknown",
                 f"etcd holds compressed values, and {WATCH_ALL_NAMESPACES_ADVICE}",
             )
-        others = await probe_routes(self._checker, cluster, facts.resources_found_compressed or ())
+        others = await probe_routes(
+            self._checker, cluster, observation.resources_found_compressed or ()
+        )
         return readable_condition(bypassed | others, await servers_before_1_38(self._deps.api))
 
-    async def _find_hidden(self, facts: RolloutState, cluster: ClusterClient) -> Condition | None:
+    async def _find_hidden(
+        self, observation: RolloutState, cluster: ClusterClient
+    ) -> Condition | None:
         """Return a condition if encrypted values may contain frames that API servers have written.
 
         The operator cannot see such a frame, and no gateway can decompress it.
         """
-        names = sorted(maybe_compressed_by_api_servers(facts))
+        names = sorted(maybe_compressed_by_api_servers(observation))
         if not (hidden := [n for n in names if await self._finds(cluster, n, is_encrypted)]):
             return None
         message = (

@@ -14,7 +14,7 @@ from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.handlers.compression.audit import background_scanner
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.room.fit import keeps_headroom
 from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys
@@ -24,10 +24,10 @@ from etcdmaint.storage.scan import ScanProgress, merge_ranges
 _RECOUNT_SECONDS: Final = 3600.0
 
 
-class RoomToStop:
+class UncompressedFitCheck:
     """Compares the uncompressed size of resources with the quota. `timeout` is in seconds, for each request."""
 
-    def __init__(self, deps: Dependencies, timeout: float) -> None:
+    def __init__(self, deps: ControllerDependencies, timeout: float) -> None:
         self._deps = deps
         self._timeout = timeout
         self._counted: list[str] = []

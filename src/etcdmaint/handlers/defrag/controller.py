@@ -41,19 +41,19 @@ from etcdmaint.errors import (
     CredentialsUnavailable,
     InvalidInput,
 )
-from etcdmaint.handlers.defrag.environment import DefragEnvironment, write_record
+from etcdmaint.handlers.defrag.environment import DefragEnvironment, write_run_status
 from etcdmaint.handlers.defrag.finished_run import corrected_status
-from etcdmaint.handlers.defrag.policy_runs import controller_of
+from etcdmaint.handlers.defrag.policy_runs import owner_policy_uid
 from etcdmaint.handlers.defrag.run_metrics import RunMetrics
-from etcdmaint.handlers.defrag.shared_object import SharedObject
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, status_writer
+from etcdmaint.handlers.defrag.shared_object import DeferrableObject
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
+from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, other_status_writer
 from etcdmaint.handlers.runtime.precedence import RoutineJob
 from etcdmaint.handlers.runtime.run_status import (
-    member_at_stake,
+    may_have_member_in_flight,
     phase_of,
-    read_state,
+    read_run_state,
     rows_lack_ids,
 )
 from etcdmaint.kube.client import Json, NotFound, Unavailable
@@ -79,23 +79,23 @@ class _ActiveRun:
     """Set once this process no longer executes the run, finished or not."""
 
 
-class DefragController(Controller[SharedObject]):
-    """Reconciles all EtcdDefrags. The parameter `it` of the inherited methods is one tracked EtcdDefrag.
+class DefragController(Controller[DeferrableObject]):
+    """Reconciles all EtcdDefrags. The parameter `tracked` of the inherited methods is one tracked EtcdDefrag.
 
-    The base class calls `track` for a new object, and `reconcile` in a task for each, until `is_settled`. It
-    calls `stop` when the object is gone. Its `refresh` reads the object anew into `it.obj`, and returns False
-    if it is gone. `changed.set()` has an object reconciled again at once.
+    The base class calls `track` for a new object, and `reconcile` in a task for each, until `needs_no_task`. It
+    calls `stop` when the object is gone. Its `refresh` reads the object anew into `tracked.obj`, and returns False
+    if it is gone. `reconcile_requested.set()` has an object reconciled again at once.
     """
 
     resource = ETCD_DEFRAGS
 
-    def __init__(self, deps: Dependencies) -> None:
+    def __init__(self, deps: ControllerDependencies) -> None:
         super().__init__(deps)
-        self.holds_burst: Callable[[ClusterKey], bool] = lambda cluster: False
+        self.is_in_write_burst: Callable[[ClusterKey], bool] = lambda cluster: False
         """Returns whether early compaction is absorbing a burst of writes to a cluster."""
-        self.tell_connection: Callable[[ClusterKey, bool], None] = lambda *_: None
+        self.report_probes_unknown: Callable[[ClusterKey, bool], None] = lambda *_: None
         """Takes whether a run on an EtcdConnection could not read the liveness probes."""
-        self.clusters: Sequence[Controller[Any]] = ()
+        self.cluster_controllers: Sequence[Controller[Any]] = ()
         """The controllers that know which clusters exist, for the metrics."""
         self._draining = False
         self._status_fix_lock = asyncio.Lock()
@@ -103,11 +103,11 @@ class DefragController(Controller[SharedObject]):
         """The runs that this process is executing, by the UID of their EtcdDefrag."""
         self._metrics = RunMetrics(deps)
 
-    def track(self, ref: ObjectRef, obj: Json) -> SharedObject:
+    def track(self, ref: ObjectRef, obj: Json) -> DeferrableObject:
         """Return the in-memory state for a new EtcdDefrag. The run's progress is only in the status."""
-        return SharedObject(ref, obj)
+        return DeferrableObject(ref, obj)
 
-    def on_update(self, obj: Json) -> SharedObject:
+    def on_update(self, obj: Json) -> DeferrableObject:
         """Store a new version of an EtcdDefrag, and ask its run to stop if the object is being deleted.
 
         Also notice whether another controller has written the status. The base class has `reconcile` called.
@@ -115,16 +115,16 @@ class DefragController(Controller[SharedObject]):
         tracked = super().on_update(obj)
         # Another field manager has written the status. Wake the object if that is news for a recent run, or if
         # a run that was left to it (`deferral`) has finished. `deadline_floor` is an hour by default.
-        if status_writer(obj):
+        if other_status_writer(obj):
             deps = self._deps
             finished = phase_of(tracked.obj).is_terminal
             # A restarted watch lists every finished run again, and old runs need no second warning.
             recent = not finished or deps.api.age_seconds(tracked.obj) < deps.timing.deadline_floor
-            if (recent and tracked.note_writer(obj, deps.events)) or (
+            if (recent and tracked.note_other_writer(obj, deps.events)) or (
                 finished and tracked.deferral
             ):
-                tracked.changed.set()
-        if tracked.deleting and (run := self._active_runs.get(tracked.ref.uid)):
+                tracked.reconcile_requested.set()
+        if tracked.is_being_deleted and (run := self._active_runs.get(tracked.ref.uid)):
             run.stop.set()
         return tracked
 
@@ -134,32 +134,32 @@ class DefragController(Controller[SharedObject]):
             self._metrics.on_delete(tracked)
         super().on_delete(uid)
 
-    def stop(self, it: Tracked) -> None:
+    def stop(self, tracked: TrackedObject) -> None:
         """Ask the run of an object that is gone to stop, instead of cancelling its task.
 
         If the finalizer was removed by force, a member may still be in flight.
         """
-        if run := self._active_runs.get(it.ref.uid):
+        if run := self._active_runs.get(tracked.ref.uid):
             run.stop.set()
-        it.changed.set()
+        tracked.reconcile_requested.set()
 
-    def is_settled(self, it: Tracked) -> bool:
+    def needs_no_task(self, tracked: TrackedObject) -> bool:
         """Return whether the run is finished, and has no finalizer, no TTL and no status to fix."""
         stays = (
-            phase_of(it.obj).is_terminal
-            and not has_finalizer(it.obj)
-            and _expiry_time(it.obj) is None
+            phase_of(tracked.obj).is_terminal
+            and not has_finalizer(tracked.obj)
+            and _expiry_time(tracked.obj) is None
         )
-        return stays and corrected_status(it.obj, self._deps.clock.now()) is None
+        return stays and corrected_status(tracked.obj, self._deps.clock.now()) is None
 
-    def is_in_turn(self, cluster: ClusterKey, since: datetime, member_id: int) -> bool:
+    def may_have_defragmented(self, cluster: ClusterKey, since: datetime, member_id: int) -> bool:
         """Return whether a run has defragmented this member at any time from `since` on, or may have."""
         since = since.replace(microsecond=0)  # as in a status
         return any(
             row.in_flight or (row.started_at and row.finished_at and row.finished_at >= since)
             for tracked in self
             if self._deps.resolver.key(tracked.obj) == cluster
-            for row in read_state(tracked.obj).rows
+            for row in read_run_state(tracked.obj).rows
             if row.member_id == member_id
         )
 
@@ -176,43 +176,43 @@ class DefragController(Controller[SharedObject]):
             return False
         return True
 
-    async def reconcile(self, it: SharedObject) -> float | None:
+    async def reconcile(self, tracked: DeferrableObject) -> float | None:
         """Execute the run (`_execute`) under a finalizer, then remove the finalizer and apply the TTL.
 
         Return the seconds until the next reconcile, or None to wait until the object changes.
         """
-        if phase_of(it.obj).is_terminal and not has_finalizer(it.obj):
-            it.deferral = None
+        if phase_of(tracked.obj).is_terminal and not has_finalizer(tracked.obj):
+            tracked.deferral = None
             # A finished run no longer changes. Skip the GET, of which each start could need a thousand.
-            return await self._apply_ttl(it)
-        if not await self.refresh(it):
+            return await self._apply_ttl(tracked)
+        if not await self.refresh(tracked):
             return None
-        if await self._leave_to_other_controller(it):
-            if has_finalizer(it.obj):
+        if await self._leave_to_other_controller(tracked):
+            if has_finalizer(tracked.obj):
                 self._deps.leadership.assert_held()
-                await set_finalizer(self._deps.api, it.ref, present=False)
+                await set_finalizer(self._deps.api, tracked.ref, present=False)
             # `seconds` is the longest that the run is left alone, or None if it is the other controller's for
             # good.
-            return it.deferral.seconds if it.deferral else None
-        if _is_unfinished(it):
+            return tracked.deferral.max_seconds if tracked.deferral else None
+        if _is_unfinished(tracked):
             if self._draining:
                 return None  # the next leader resumes the run
-            if not (it.deleting or has_finalizer(it.obj)):
+            if not (tracked.is_being_deleted or has_finalizer(tracked.obj)):
                 self._deps.leadership.assert_held()
-                await set_finalizer(self._deps.api, it.ref, present=True)
-            await self._execute(it)
-            if not await self.refresh(it):
+                await set_finalizer(self._deps.api, tracked.ref, present=True)
+            await self._execute(tracked)
+            if not await self.refresh(tracked):
                 return None
-            if _is_unfinished(it):
+            if _is_unfinished(tracked):
                 return _RETRY_SECONDS
-        if has_finalizer(it.obj):
+        if has_finalizer(tracked.obj):
             self._deps.leadership.assert_held()
-            await set_finalizer(self._deps.api, it.ref, present=False)
-            if not await self.refresh(it):
+            await set_finalizer(self._deps.api, tracked.ref, present=False)
+            if not await self.refresh(tracked):
                 return None
-        return await self._apply_ttl(it)
+        return await self._apply_ttl(tracked)
 
-    async def _leave_to_other_controller(self, tracked: SharedObject) -> bool:
+    async def _leave_to_other_controller(self, tracked: DeferrableObject) -> bool:
         """Return whether the run is left to another controller of EtcdDefrags, for now or for good.
 
         This operator then writes no status. Each new reason is reported in an Event.
@@ -222,30 +222,30 @@ class DefragController(Controller[SharedObject]):
         if _is_unfinished(tracked):
             with contextlib.suppress(Unavailable):  # the run tries again before it begins
                 await deps.resolver.resolve(tracked.obj)
-            deferral = await deps.authority.defer_run(tracked.obj, tracked.other_writer)
-        # `defer` stores the deferral. For a new reason it posts the Event, and returns True.
-        if tracked.defer(deferral, deps.events):
+            deferral = await deps.coexistence.run_deferral(tracked.obj, tracked.other_writer)
+        # `record_deferral` stores the deferral. For a new reason it posts the Event, and returns True.
+        if tracked.record_deferral(deferral, deps.events):
             deps.instrumentation.deferred(OTHER_CONTROLLER)
             for listener in self.listeners:
-                listener(tracked, self.knows(tracked.ref.uid))
+                listener(tracked, self.is_tracked(tracked.ref.uid))
         return deferral is not None
 
-    async def _execute(self, tracked: Tracked) -> None:
+    async def _execute(self, tracked: TrackedObject) -> None:
         """Start or resume the run with `Runner.run`, and return when it finishes or stops on request."""
         run = self._active_runs[tracked.ref.uid] = _ActiveRun()
-        if tracked.deleting or self._draining or not self.knows(tracked.ref.uid):
+        if tracked.is_being_deleted or self._draining or not self.is_tracked(tracked.ref.uid):
             run.stop.set()
         log_fields = {"object": str(tracked.ref)}
         try:
             defrag = EtcdDefrag.parse(tracked.obj)
             cluster = self._deps.resolver.reference(tracked.obj)
-            record_failure = partial(self.failing.note_attempt, tracked.ref.uid)
+            record_failure = partial(self.failure_metrics.record_reconcile_result, tracked.ref.uid)
             environment = DefragEnvironment(
                 self._deps, tracked.ref, defrag, cluster, record_failure
             )
             ids = await self._member_ids(tracked, environment) if rows_lack_ids(tracked.obj) else {}
             sweep = self._build_sweep(tracked, defrag, environment, run.stop)
-            state = (await sweep.run(read_state(tracked.obj, ids))).state
+            state = (await sweep.run(read_run_state(tracked.obj, ids))).state
             message = "a run has ended" if state.phase.is_terminal else "a run is left for later"
             log.info(message, extra={**log_fields, "phase": state.phase, "reason": state.reason})
         except InvalidInput as error:
@@ -258,7 +258,7 @@ class DefragController(Controller[SharedObject]):
 
     def _build_sweep(
         self,
-        tracked: Tracked,
+        tracked: TrackedObject,
         defrag: EtcdDefrag,
         environment: DefragEnvironment,
         stop: asyncio.Event,
@@ -280,11 +280,11 @@ class DefragController(Controller[SharedObject]):
             age_seconds=operator.api.age_seconds(tracked.obj),
             unattended=True,
             # A policy's run waits while the writes during a defragmentation may fill etcd.
-            waits_for_room=bool(controller_of(tracked.obj)),
+            waits_for_room=bool(owner_policy_uid(tracked.obj)),
         )
         key = (tracked.ref.namespace, cluster.name, cluster.kind)
         has_connection = cluster.kind is ClusterKind.ETCD_CONNECTION
-        start_job = RoutineJob(operator.precedence, operator.clock)
+        start_job = RoutineJob(operator.rescue_priority, operator.clock)
         deps = RunDependencies(
             request=request,
             environment=environment,
@@ -295,19 +295,23 @@ class DefragController(Controller[SharedObject]):
             timing=operator.timing,
             instrumentation=operator.instrumentation,
             count_reclaimed=partial(count_reclaimed, key),
-            is_in_write_burst=partial(self.holds_burst, key),
+            is_in_write_burst=partial(self.is_in_write_burst, key),
             # While the process lacks CPU time, the start of a run waits for the rescue of a full etcd.
-            yields_to_rescue=lambda: start_job.delay(key) > 0,
+            yields_to_rescue=lambda: start_job.remaining_delay_seconds(key) > 0,
             may_wait_for_fewer_writes=lambda: waits_for_writes(
                 tracked.obj["metadata"].get("annotations")
             ),
             sample_copy=sample_copy,
             read_raft_entry_bytes=read_bytes_per_revision,
-            report_probes_unknown=partial(self.tell_connection, key) if has_connection else None,
+            report_probes_unknown=partial(self.report_probes_unknown, key)
+            if has_connection
+            else None,
         )
         return Runner(deps, queue=operator.queue, observer=operator.observer)
 
-    async def _member_ids(self, tracked: Tracked, environment: DefragEnvironment) -> dict[str, int]:
+    async def _member_ids(
+        self, tracked: TrackedObject, environment: DefragEnvironment
+    ) -> dict[str, int]:
         """Return the members' IDs by name, for status rows that were written through the older CRD.
 
         If the cluster cannot be looked up, return no IDs, so that its members count as gone. But until the
@@ -324,26 +328,26 @@ class DefragController(Controller[SharedObject]):
             return {}
         return {name: member_id for member_id, name in names.items()}
 
-    async def _fail_invalid(self, tracked: Tracked, error: InvalidInput) -> None:
+    async def _fail_invalid(self, tracked: TrackedObject, error: InvalidInput) -> None:
         """Fail a run whose spec is invalid, with a message that names the field."""
         deps = self._deps
         reason = error.reason
         state = replace(
-            read_state(tracked.obj),
+            read_run_state(tracked.obj),
             phase=RunPhase.FAILED,
             reason=reason,
             message=str(error),
             completed_at=deps.clock.now(),
         )
-        await write_record(deps, tracked.ref, state)
+        await write_run_status(deps, tracked.ref, state)
         deps.events.post(tracked.ref, EventSeverity.WARNING, "DefragFailed", f"{reason}: {error}")
         deps.instrumentation.run_finished(RunPhase.FAILED, reason)
 
     def show_metrics(self) -> None:
         """Set the gauges: the runs in each phase, and each cluster's last results and longest member time."""
-        self._metrics.show(self, self.clusters)
+        self._metrics.show(self, self.cluster_controllers)
 
-    async def _fix_status(self, tracked: Tracked) -> None:
+    async def _fix_status(self, tracked: TrackedObject) -> None:
         """Fix the status of a finished run where it would mislead Helm, Flux or `kubectl get`.
 
         Objects are fixed one at a time, because an upgrade can find a thousand finished runs.
@@ -354,15 +358,15 @@ class DefragController(Controller[SharedObject]):
         async with self._status_fix_lock:
             with contextlib.suppress(NotFound):
                 obj = await self._deps.update_status(tracked.ref, tracked.obj, correct)
-                if self.knows(tracked.ref.uid):
+                if self.is_tracked(tracked.ref.uid):
                     self.on_update(obj)
 
-    async def _apply_ttl(self, tracked: Tracked) -> float | None:
+    async def _apply_ttl(self, tracked: TrackedObject) -> float | None:
         """Delete a finished EtcdDefrag whose TTL has passed, or else fix its status.
 
         Return the seconds that are left of the TTL, or None if no deletion is left to do.
         """
-        expiry = None if tracked.deleting else _expiry_time(tracked.obj)
+        expiry = None if tracked.is_being_deleted else _expiry_time(tracked.obj)
         seconds_left = (
             None if expiry is None else (expiry - self._deps.api.server_now()).total_seconds()
         )
@@ -377,10 +381,12 @@ class DefragController(Controller[SharedObject]):
         return None
 
 
-def _is_unfinished(tracked: Tracked) -> bool:
+def _is_unfinished(tracked: TrackedObject) -> bool:
     """Return whether the run must go on. That of a deleted object must only while a member is in flight."""
     return (
-        member_at_stake(tracked.obj) if tracked.deleting else not phase_of(tracked.obj).is_terminal
+        may_have_member_in_flight(tracked.obj)
+        if tracked.is_being_deleted
+        else not phase_of(tracked.obj).is_terminal
     )
 
 

@@ -30,10 +30,14 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
-from etcdmaint.handlers.defrag.run_advice import IMMUTABLE, fields_of_run, how_to_change_spec
-from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.handlers.runtime.other_controller import status_writer
-from etcdmaint.handlers.runtime.run_status import phase_of, write_state
+from etcdmaint.handlers.defrag.run_advice import (
+    SPEC_IS_IMMUTABLE,
+    how_to_change_spec,
+    setting_names_for_run,
+)
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
+from etcdmaint.handlers.runtime.other_controller import other_status_writer
+from etcdmaint.handlers.runtime.run_status import phase_of, status_from_state
 from etcdmaint.health.control_plane.probes import Probes, pod_probes
 from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, read_checking_uid
 from etcdmaint.kube.resources import PODS, ObjectRef
@@ -43,7 +47,7 @@ from etcdmaint.kube.targets.probes import read_member_probes
 log = logging.getLogger(__name__)
 
 _SPEC_FAULT_REASONS = (ClusterNotFound.reason, InvalidInput.reason)
-"""The reasons that mean a fault in the spec. `write_record` adds to their messages where to correct it."""
+"""The reasons that mean a fault in the spec. `write_run_status` adds to their messages where to correct it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,16 +55,16 @@ class DefragEnvironment:
     """Implements `defrag.run.Environment` and `EventRecorder` for one EtcdDefrag.
 
     `defrag` is the object as it was when this environment was made, and `ref` identifies it for new reads. Of
-    `deps`, `authority` decides whether this operator or another controller may act on it, and `clusters` turns
+    `deps`, `coexistence` decides whether this operator or another controller may act on it, and `clusters` turns
     a clusterRef into addresses and credentials.
     """
 
-    deps: Dependencies
+    deps: ControllerDependencies
     ref: ObjectRef
     defrag: EtcdDefrag
-    resolved: ClusterRef | None = None
+    resolved_cluster_ref: ClusterRef | None = None
     """`spec.clusterRef` as `ClusterResolver` has resolved it. The kind may differ from that in the spec."""
-    on_unwritten: Callable[[KubeError], None] | None = None
+    on_status_write_error: Callable[[KubeError], None] | None = None
     """Called when a status write fails. The run then waits, so the controller would not see the error."""
     _written: list[Json] = field(default_factory=list, init=False, compare=False, repr=False)
     """The object as the last `record` has left it. Empty before the first, and after a failure."""
@@ -68,7 +72,7 @@ class DefragEnvironment:
     @property
     def cluster_ref(self) -> ClusterRef:
         """The name and kind of the object that leads to this run's etcd."""
-        return self.resolved or self.defrag.spec.cluster_ref
+        return self.resolved_cluster_ref or self.defrag.spec.cluster_ref
 
     async def look(self) -> Target:
         """Read the EtcdDefrag and its cluster anew, and return how to reach etcd and whether it is paused.
@@ -90,7 +94,7 @@ class DefragEnvironment:
                     raise StopRequested("clusterRef means another kind by now")
                 if not current.dry_run:
                     await _check_policy(deps, obj)
-            await deps.authority.check(obj)
+            await deps.coexistence.check_run(obj)
             target = await deps.clusters.find(self.ref.namespace, self.cluster_ref)
         except Forbidden as error:
             if error.status == 401:  # a failed authentication may pass, and is no missing right
@@ -99,7 +103,9 @@ class DefragEnvironment:
             raise ClusterNotReady("Forbidden", message) from None
         paused = pause_message("this EtcdDefrag", obj) or target.pause_message
         return replace(
-            target, pause_message=paused, setting_names=fields_of_run(obj, target.setting_names)
+            target,
+            pause_message=paused,
+            setting_names=setting_names_for_run(obj, target.setting_names),
         )
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
@@ -111,12 +117,12 @@ class DefragEnvironment:
         """Write the run's state to the status of the EtcdDefrag."""
         last_written = self._written.pop() if self._written else None
         try:
-            obj = await write_record(
+            obj = await write_run_status(
                 self.deps, self.ref, state, self.cluster_ref.kind, known=last_written
             )
         except KubeError as error:
-            if self.on_unwritten is not None:
-                self.on_unwritten(error)
+            if self.on_status_write_error is not None:
+                self.on_status_write_error(error)
             raise
         self._written[:] = [obj]
 
@@ -141,7 +147,7 @@ class DefragEnvironment:
 
 
 async def member_probes(
-    deps: Dependencies,
+    deps: ControllerDependencies,
     namespace: str,
     kind: ClusterKind,
     target: Target,
@@ -168,8 +174,8 @@ async def member_probes(
         return Probes()
 
 
-async def write_record(
-    deps: Dependencies,
+async def write_run_status(
+    deps: ControllerDependencies,
     ref: ObjectRef,
     state: RunState,
     cluster_kind: ClusterKind | None = None,
@@ -191,9 +197,9 @@ async def write_record(
             raise RunGone(f"EtcdDefrag {ref} is {phase} already")
         _require_ours(deps, obj)
         message = state.message
-        if state.reason in _SPEC_FAULT_REASONS and IMMUTABLE not in message:
+        if state.reason in _SPEC_FAULT_REASONS and SPEC_IS_IMMUTABLE not in message:
             message = f"{message.rstrip('.')}. {how_to_change_spec(obj)}"
-        status = write_state(obj, replace(state, message=message), deps.clock.now())
+        status = status_from_state(obj, replace(state, message=message), deps.clock.now())
         # The clusterRef was resolved to another kind than the object shows. Record which.
         if cluster_kind and cluster_kind != cluster_key_of(obj)[-1]:
             status["clusterKind"] = cluster_kind.value
@@ -213,7 +219,7 @@ async def write_record(
         raise
 
 
-async def _check_policy(deps: Dependencies, run: Json) -> None:
+async def _check_policy(deps: ControllerDependencies, run: Json) -> None:
     """Raise ClusterNotReady if the run's policy now allows no real run. The policy then deletes the run."""
     for owner in run["metadata"].get("ownerReferences") or ():
         if not owner.get("controller") or owner.get("kind") != DEFRAG_POLICIES.kind:
@@ -229,7 +235,7 @@ async def _check_policy(deps: Dependencies, run: Json) -> None:
             raise ClusterNotReady("Paused", message)
 
 
-async def _read(deps: Dependencies, ref: ObjectRef) -> Json:
+async def _read(deps: ControllerDependencies, ref: ObjectRef) -> Json:
     """Read the EtcdDefrag. Raise RunGone if it is gone, or is left to another controller."""
     try:
         obj = await read_checking_uid(deps.api, ref)
@@ -239,8 +245,8 @@ async def _read(deps: Dependencies, ref: ObjectRef) -> Json:
     return obj
 
 
-def _require_ours(deps: Dependencies, obj: Json) -> None:
+def _require_ours(deps: ControllerDependencies, obj: Json) -> None:
     """Raise RunGone if the object is left to another controller. That ends the run without a write."""
-    # `status_writer` is another field manager that has written the status, or "".
-    if deferral := deps.authority.yields(obj, status_writer(obj)):
+    # `other_status_writer` is another field manager that has written the status, or "".
+    if deferral := deps.coexistence.deferral_to_writer(obj, other_status_writer(obj)):
         raise RunGone(deferral.message)

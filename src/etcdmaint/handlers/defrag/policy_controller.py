@@ -7,9 +7,9 @@ Conditions are judged by *samples*, the measurements that the controllers in `cl
 `defrag/scheduling/decision.py` choose, and carries the decision out. This happens whenever a run, the cluster
 or the policy changes, and at least once a minute. While nothing is due, the API server gets no request.
 
-A *slot* is one of --max-concurrent-runs. A run is `fresh` until it has a phase, and counts against the slots
+A *slot* is one of --max-concurrent-runs. A run is `not_started` until it has a phase, and counts against the slots
 meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left to it: for at
-most `seconds`, or with None as long as it is that operator's. A `ClusterKey` is (namespace, name, kind).
+most `max_seconds`, or with None as long as it is that operator's. A `ClusterKey` is (namespace, name, kind).
 
 A *rescue* is quota protection's work to free a full etcd. Routine work waits for it while CPU time is short.
 """
@@ -48,12 +48,12 @@ from etcdmaint.handlers.defrag.policy_index import PolicyIndex
 from etcdmaint.handlers.defrag.policy_runs import (
     RunIndex,
     cluster_fault,
-    controller_of,
-    make,
+    create_policy_run,
+    owner_policy_uid,
 )
-from etcdmaint.handlers.defrag.shared_object import SharedObject
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.defrag.shared_object import DeferrableObject
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, is_for_etcd_cluster
 from etcdmaint.health.compacted import NOT_COMPACTING_MESSAGE, UNCOMPACTED_MESSAGE
 from etcdmaint.health.measurement import Measurement
@@ -85,35 +85,35 @@ _UNANSWERED: Final = (
 
 
 @dataclass(slots=True, eq=False)
-class PolicyState(SharedObject):
+class PolicyState(DeferrableObject):
     """Holds what is remembered of one EtcdDefragPolicy between two decisions."""
 
     samples: tuple[ClusterSample, ...] = ()
     """The last two measurements of the cluster, the newest at the end."""
-    sampled: float = field(default=0.0, kw_only=True)
+    last_sampled_at: float = field(default=0.0, kw_only=True)
     """When the last sample was taken, or the spec of the cluster's object last changed. Monotonic."""
     cluster_generation: int = -1
     """The generation of the cluster's EtcdConnection or EtcdCluster."""
-    hint: str = ""
+    compaction_hint: str = ""
     """A sentence for the condition Active, if the cluster is not being compacted."""
-    checked: Json | None = None
+    crd_checked_spec: Json | None = None
     """The spec that has passed the check that no older CRD has dropped fields of it."""
-    since: float = 0.0
-    """When the spec of `since_generation` was first seen."""
-    since_generation: int = -1
-    unwritten: tuple[int, NewRun, RunAttempt | None] | None = None
+    spec_seen_at: float = 0.0
+    """When the spec of `spec_seen_generation` was first seen."""
+    spec_seen_generation: int = -1
+    unrecorded_create: tuple[int, NewRun, RunAttempt | None] | None = None
     """The last create, until the status records it: the generation, the run, and the outcome if known."""
-    waits: datetime | None = None
+    waiting_for_slot_since: datetime | None = None
     """Since when a due run has waited for one of the operator's slots for concurrent runs."""
-    told: RunAttempt | None = None
+    last_reported_attempt: RunAttempt | None = None
     """The last outcome that was reported, so that its Event is not repeated."""
-    deleted: set[str] = field(default_factory=set)
+    deleted_run_uids: set[str] = field(default_factory=set)
     """The UIDs of runs whose deletion was asked for."""
-    abandoned: set[str] = field(default_factory=set)
+    abandoned_run_uids: set[str] = field(default_factory=set)
     """The UIDs of the runs in its namespace that another controller has given up. They block no new run."""
     cluster: ClusterKey | None = None
     """The resolved clusterRef, which the samples and decisions are about."""
-    outdated_at: datetime | None = None
+    ignore_samples_before: datetime | None = None
     """Samples from before this time trigger no run: the cluster was defragmented then, or a pause ended."""
     was_paused: bool = False
     """Whether the policy or its cluster was paused at the last decision."""
@@ -122,21 +122,21 @@ class PolicyState(SharedObject):
 class PolicyController(Controller[PolicyState]):
     """Reconciles all EtcdDefragPolicies, and follows their runs and clusters.
 
-    The parameter `it` of the inherited methods, and `state` elsewhere, is the `PolicyState` of one policy. The
+    The parameter `tracked` of the inherited methods, and `state` elsewhere, is the `PolicyState` of one policy. The
     base class keeps these in `_tracked` by UID, and iterating over `self` yields them. It calls `track` for a
     new policy, and then `reconcile` in a task for each. `state.changed.set()` has it called again at once. A
-    controller is `listed` once it has read all objects of its kind.
+    controller is `has_listed_all` once it has read all objects of its kind.
 
     Other controllers call `_on_run`, `_on_cluster` and `on_measured`. These only update what is remembered, and
     wake policies. `_runs` indexes all EtcdDefrags, and `_index` finds the policies that name a cluster.
     """
 
     resource = DEFRAG_POLICIES
-    paced = True
+    may_be_throttled = True
 
-    def __init__(self, deps: Dependencies, defrags: Controller[Any]) -> None:
+    def __init__(self, deps: ControllerDependencies, defrags: Controller[Any]) -> None:
         super().__init__(deps)
-        self.after_run: list[Callable[[ClusterKey], None]] = []
+        self.run_end_listeners: list[Callable[[ClusterKey], None]] = []
         """Each is called with the cluster of any EtcdDefrag that ends."""
         self._defrags = defrags
         self._cluster_of = deps.resolver.key
@@ -146,33 +146,33 @@ class PolicyController(Controller[PolicyState]):
         self._cluster_ids: dict[ClusterKey, int] = {}
         self._claims: dict[str, ClusterKey] = {}
         """For each policy that is about to create a run, by its UID, the cluster that the run is for."""
-        self._foreign_runs: dict[str, SharedObject] = {}
+        self._foreign_runs: dict[str, DeferrableObject] = {}
         """The unfinished runs that are left to another controller, by their UIDs."""
-        self.listeners.append(self._index.note)
+        self.listeners.append(self._index.update)
         defrags.listeners.append(self._on_run)
 
-    def know_clusters(self, *controllers: Controller[Any]) -> None:
+    def follow_clusters(self, *controllers: Controller[Any]) -> None:
         """Follow these controllers of EtcdConnections and EtcdClusters, to know which clusters exist."""
         for controller in controllers:
             self._clusters[controller.resource.kind] = controller
             controller.listeners.append(self._on_cluster)
 
-    def _on_cluster(self, cluster: Tracked, exists: bool) -> None:
+    def _on_cluster(self, cluster: TrackedObject, exists: bool) -> None:
         """Wake the policies of a cluster whose object has changed or is gone."""
         generation = generation_of(cluster.obj)
-        for state in self._index.naming(cluster.ref):
+        for state in self._index.policies_for(cluster.ref):
             if self._cluster_of(state.obj) == cluster.ref.key:
                 if state.cluster_generation != generation:
                     # The new spec may lead to another etcd, so drop the samples.
                     state.cluster_generation = generation
                     state.samples = ()
-                    state.sampled = self._deps.clock.monotonic()
-                state.changed.set()
+                    state.last_sampled_at = self._deps.clock.monotonic()
+                state.reconcile_requested.set()
 
     def _cluster_fault(self, key: ClusterKey) -> tuple[PolicyResult, str] | None:
         """Return why a cluster gets no run, if it is known to be missing or paused. This sends no request."""
         controller = self._clusters.get(key[-1])
-        if controller is None or not controller.listed:
+        if controller is None or not controller.has_listed_all:
             return None
         cluster = controller.find(key)
         return cluster_fault(key, cluster.obj if cluster else None)
@@ -197,37 +197,37 @@ class PolicyController(Controller[PolicyState]):
     def on_update(self, obj: Json) -> PolicyState:
         """Store a new version of a policy, and wake it when another controller first writes its status."""
         state = super().on_update(obj)
-        if state.note_writer(obj, self._deps.events):
-            state.changed.set()
+        if state.note_other_writer(obj, self._deps.events):
+            state.reconcile_requested.set()
         return state
 
-    def watches(self, cluster: ObjectRef) -> bool:
+    def needs_measurements(self, cluster: ObjectRef) -> bool:
         """Return whether a policy has `spec.when` for this cluster, so that it must be measured."""
         return any(
             _when(state) is not None and self._cluster_of(state.obj) == cluster.key
-            for state in self._index.naming(cluster)
+            for state in self._index.policies_for(cluster)
         )
 
     def acts_on_no_space(self, cluster: ObjectRef) -> bool:
         """Whether a policy has `when.noSpace` for this cluster. That is the default of any `when`."""
         return any(
             when.get("noSpace") is not False and self._cluster_of(state.obj) == cluster.key
-            for state in self._index.naming(cluster)
+            for state in self._index.policies_for(cluster)
             if (when := _when(state)) is not None
         )
 
-    def routine_for(self, it: PolicyState) -> ClusterKey | None:
+    def cluster_if_delayable(self, tracked: PolicyState) -> ClusterKey | None:
         """Return the policy's cluster, because a decision may wait for another cluster's rescue.
 
         A policy with `startingDeadlineSeconds` must not wait, because a late decision could lose the run of a
         tick.
         """
-        has_deadline = "startingDeadlineSeconds" in nested_mapping(it.obj, "spec")
-        return None if has_deadline else self._cluster_of(it.obj)
+        has_deadline = "startingDeadlineSeconds" in nested_mapping(tracked.obj, "spec")
+        return None if has_deadline else self._cluster_of(tracked.obj)
 
     def awaits_free_space(self, cluster: ObjectRef) -> bool:
         """Return whether a policy only waits for free space in this full cluster, to create a real run."""
-        for state in self._index.naming(cluster):
+        for state in self._index.policies_for(cluster):
             if state.cluster == cluster.key:
                 with suppress(InvalidInput):
                     policy = EtcdDefragPolicy.parse(state.obj)
@@ -244,85 +244,101 @@ class PolicyController(Controller[PolicyState]):
 
     def _has_working_run(self, state: PolicyState) -> bool:
         """Return whether the policy has an unfinished run that is neither paused nor abandoned."""
-        unfinished = self._runs.own.get(state.ref.uid, {}).keys() & self._runs.unfinished.keys()
-        return bool(unfinished - self._runs.paused - state.abandoned)
+        unfinished = (
+            self._runs.by_policy.get(state.ref.uid, {}).keys() & self._runs.unfinished.keys()
+        )
+        return bool(unfinished - self._runs.paused - state.abandoned_run_uids)
 
-    def on_measured(self, cluster: ObjectRef, found: Measurement, *, compacted: bool) -> None:
-        """Give the measurement `found` to the cluster's policies as a sample, and wake those that depend on it.
+    def on_measured(self, cluster: ObjectRef, measurement: Measurement, *, compacted: bool) -> None:
+        """Give the measurement `measurement` to the cluster's policies as a sample, and wake those that depend on it.
 
         `compacted` says whether the cluster's history is being compacted. If not, the policies show a hint.
         """
-        if found.cluster_id is not None:
-            self._cluster_ids[cluster.key] = found.cluster_id
-        no_space = found.healthy.reason == SpaceExceeded.reason
+        if measurement.cluster_id is not None:
+            self._cluster_ids[cluster.key] = measurement.cluster_id
+        no_space = measurement.healthy.reason == SpaceExceeded.reason
         sample = ClusterSample(
             taken_at=self._deps.clock.now(),
-            healthy=no_space or found.healthy.status is True,
-            no_space=no_space or AlarmKind.NOSPACE in found.alarms,
-            members=found.members,
+            healthy=no_space or measurement.healthy.status is True,
+            no_space=no_space or AlarmKind.NOSPACE in measurement.alarms,
+            members=measurement.members,
         )
-        for state in self._index.naming(cluster):
+        for state in self._index.policies_for(cluster):
             if (state.cluster or self._cluster_of(state.obj)) != cluster.key:
                 continue
             state.samples = (*state.samples, sample)[-2:]
-            state.sampled = self._deps.clock.monotonic()
+            state.last_sampled_at = self._deps.clock.monotonic()
             if (when := _when(state)) is not None:
                 # `compacting` is None if the cluster's object does not ask this operator to compact.
-                hint = UNCOMPACTED_MESSAGE if found.compacting is None else NOT_COMPACTING_MESSAGE
-                state.hint = "" if compacted or when.get("noSpace") is False else hint
+                hint = (
+                    UNCOMPACTED_MESSAGE
+                    if measurement.compacting is None
+                    else NOT_COMPACTING_MESSAGE
+                )
+                state.compaction_hint = "" if compacted or when.get("noSpace") is False else hint
             if when is not None or any(each.no_space for each in state.samples):
-                state.changed.set()
+                state.reconcile_requested.set()
 
-    def _on_run(self, run: Tracked, exists: bool) -> None:
+    def _on_run(self, run: TrackedObject, exists: bool) -> None:
         """Update the index for an EtcdDefrag that has changed or is gone, and wake the affected policies."""
-        owner = self._tracked.get(controller_of(run.obj))
+        owner = self._tracked.get(owner_policy_uid(run.obj))
         self._foreign_runs.pop(run.ref.uid, None)
         # Only set if the run was unfinished before this change.
         cluster = self._runs.unfinished.get(run.ref.uid)
         # A run that is being deleted without our finalizer will not go on, so it counts as gone.
-        if exists and (has_finalizer(run.obj) or not run.deleting):
+        if exists and (has_finalizer(run.obj) or not run.is_being_deleted):
             self._runs.put(run.obj, self._cluster_of(run.obj))
-            if isinstance(run, SharedObject) and run.deferral:
-                self._runs.fresh.discard(run.ref.uid)  # a deferred run takes no slot
-                if run.deferral.seconds is None and run.ref.uid in self._runs.unfinished:
+            if isinstance(run, DeferrableObject) and run.deferral:
+                self._runs.not_started.discard(run.ref.uid)  # a deferred run takes no slot
+                if run.deferral.max_seconds is None and run.ref.uid in self._runs.unfinished:
                     self._foreign_runs[run.ref.uid] = run
         else:
             # A deleted run's result stays in the index until its policy's status has counted it. For an unknown
             # policy, it stays until all policies are listed.
-            counted = self.listed if owner is None else run.ref.name not in _uncounted_runs(owner)
+            counted = (
+                self.has_listed_all if owner is None else run.ref.name not in _uncounted_runs(owner)
+            )
             self._runs.remove(run.obj, counted=counted)
         if owner is not None:
-            owner.changed.set()
+            owner.reconcile_requested.set()
         if run.ref.uid not in self._runs.unfinished:
             if cluster is not None:
                 self._on_run_end(run, cluster)
             # A slot may be free now, so wake the policies that are next. Skip that during the first list: it
             # brings thousands of finished runs, and no policy waits yet.
-            if self._defrags.listed:
-                waiting = sorted((each for each in self if each.waits), key=self._rank)
+            if self._defrags.has_listed_all:
+                waiting = sorted(
+                    (each for each in self if each.waiting_for_slot_since), key=self._rank
+                )
                 for each in waiting[: max(0, self._free_slots)]:
-                    each.changed.set()
+                    each.reconcile_requested.set()
 
     def _rank(self, state: PolicyState) -> tuple[bool, datetime, str]:
         """Return the sort key by which policies get a free slot: the longest wait first.
 
         Policies whose work is delayed for a rescue come last.
         """
-        may_wait = state.cluster is not None and self._deps.precedence.should_delay(state.cluster)
-        is_delayed = may_wait and self.routine_for(state) is not None
-        return is_delayed, state.waits or self._deps.api.server_now(), state.ref.name
+        may_wait = state.cluster is not None and self._deps.rescue_priority.should_delay(
+            state.cluster
+        )
+        is_delayed = may_wait and self.cluster_if_delayable(state) is not None
+        return (
+            is_delayed,
+            state.waiting_for_slot_since or self._deps.api.server_now(),
+            state.ref.name,
+        )
 
-    def _on_run_end(self, run: Tracked, cluster: ClusterKey) -> None:
-        """Call `after_run`, and mark the samples of that etcd as outdated if a member was defragmented.
+    def _on_run_end(self, run: TrackedObject, cluster: ClusterKey) -> None:
+        """Call `run_end_listeners`, and mark the samples of that etcd as outdated if a member was defragmented.
 
         This applies to any run, whoever has created it.
         """
-        for listener in self.after_run:
+        for listener in self.run_end_listeners:
             listener(cluster)
         if EtcdDefragStatus.from_object(run.obj).defragmented:
             for state in self:
                 if state.cluster and self._is_same_etcd(state.cluster, cluster):
-                    state.outdated_at = self._deps.clock.now()
+                    state.ignore_samples_before = self._deps.clock.now()
 
     def _is_same_etcd(self, one: ClusterKey, other: ClusterKey) -> bool:
         """Return whether two objects lead to one etcd. Etcds can share an ID, so it counts per namespace."""
@@ -333,64 +349,74 @@ class PolicyController(Controller[PolicyState]):
     @property
     def _free_slots(self) -> int:
         """How many more runs could begin now, after those that are about to begin or to be created."""
-        return self._deps.queue.free - len(self._runs.fresh) - len(self._claims)
+        return self._deps.queue.free - len(self._runs.not_started) - len(self._claims)
 
-    async def reconcile(self, it: PolicyState) -> float | None:
+    async def reconcile(self, tracked: PolicyState) -> float | None:
         """Check that this operator may act on the policy, update its state, and call `_decide_and_act`.
 
         Return the seconds until the next reconcile, or None to wait until something changes.
         """
         # A policy that returns early below no longer waits for a slot.
-        waiting_since = it.waits
-        it.waits = None
-        if it.deleting:
+        waiting_since = tracked.waiting_for_slot_since
+        tracked.waiting_for_slot_since = None
+        if tracked.is_being_deleted:
             return None
-        cluster = await self._deps.resolver.resolve(it.obj, max_age=self._deps.list_interval)
-        if it.cluster != cluster:
-            it.cluster = cluster
-            it.samples = ()
+        cluster = await self._deps.resolver.resolve(
+            tracked.obj, max_age=self._deps.list_interval_seconds
+        )
+        if tracked.cluster != cluster:
+            tracked.cluster = cluster
+            tracked.samples = ()
         # Before the clusters are known, a policy for a missing one would look ready.
         clusters = self._clusters.get(cluster[-1])
-        if not self._defrags.listed or (clusters is not None and clusters.starting):
+        if not self._defrags.has_listed_all or (
+            clusters is not None and clusters.is_listing_first_time
+        ):
             return _WAIT_FOR_LIST_SECONDS
         # A list does not show who has written the status, so read the object itself.
-        if it.checked is None and is_for_etcd_cluster(it.obj) and not await self.refresh(it):
+        if (
+            tracked.crd_checked_spec is None
+            and is_for_etcd_cluster(tracked.obj)
+            and not await self.refresh(tracked)
+        ):
             return None
-        deferral = await self._deps.authority.defer_policy(
-            it.obj, it.other_writer, it.other_written
+        deferral = await self._deps.coexistence.policy_deferral(
+            tracked.obj, tracked.other_writer, tracked.other_writer_wrote_at
         )
-        it.defer(deferral, self._deps.events)
+        tracked.record_deferral(deferral, self._deps.events)
         if deferral is not None:
-            return deferral.seconds or _DEFERRED_SECONDS
+            return deferral.max_seconds or _DEFERRED_SECONDS
         try:
-            policy = EtcdDefragPolicy.parse(it.obj)
+            policy = EtcdDefragPolicy.parse(tracked.obj)
         except InvalidInput as error:
             fault = Condition(False, error.reason, str(error))
             conditions = {PolicyCondition.READY: fault, PolicyCondition.ACTIVE: fault}
-            status = EtcdDefragPolicyStatus.from_object(it.obj).model_copy(
+            status = EtcdDefragPolicyStatus.from_object(tracked.obj).model_copy(
                 update={"next_schedule_time": None}
             )
-            await self._write_policy_status(it, status, conditions)
+            await self._write_policy_status(tracked, status, conditions)
             return None
-        it.waits = waiting_since
-        it.abandoned = {
+        tracked.waiting_for_slot_since = waiting_since
+        tracked.abandoned_run_uids = {
             run.ref.uid
             for run in tuple(self._foreign_runs.values())
-            if run.ref.namespace == it.ref.namespace
-            and await self._deps.authority.is_abandoned(run.other_written)
+            if run.ref.namespace == tracked.ref.namespace
+            and await self._deps.coexistence.is_abandoned(run.other_writer_wrote_at)
         }
-        if it.since_generation != it.generation:
-            it.since_generation = it.generation
-            it.since = self._deps.clock.monotonic()
+        if tracked.spec_seen_generation != tracked.generation:
+            tracked.spec_seen_generation = tracked.generation
+            tracked.spec_seen_at = self._deps.clock.monotonic()
         cluster_reason, _ = self._cluster_fault(cluster) or (None, "")
         is_paused = policy.suspended or cluster_reason is PolicyResult.CLUSTER_PAUSED
-        if it.was_paused and not is_paused:
-            it.outdated_at = self._deps.clock.now()  # People pause to defragment by hand.
-        it.was_paused = is_paused
+        if tracked.was_paused and not is_paused:
+            tracked.ignore_samples_before = (
+                self._deps.clock.now()
+            )  # People pause to defragment by hand.
+        tracked.was_paused = is_paused
         try:
-            return await self._decide_and_act(it, policy)
+            return await self._decide_and_act(tracked, policy)
         finally:
-            self._claims.pop(it.ref.uid, None)
+            self._claims.pop(tracked.ref.uid, None)
 
     async def _decide_and_act(self, state: PolicyState, policy: EtcdDefragPolicy) -> float:
         """Decide, write the status, and create a run that is due. Return the seconds until the next decision.
@@ -399,7 +425,7 @@ class PolicyController(Controller[PolicyState]):
         runs beyond the history limit and the withdrawn ones are deleted.
         """
         refusal = None
-        if state.checked != state.obj["spec"]:
+        if state.crd_checked_spec != state.obj["spec"]:
             state.samples = ()  # the new spec may name another cluster
             refusal = await self._check_crd(state)
         attempt = await self._resume_unrecorded_attempt(state, policy) if refusal is None else None
@@ -409,18 +435,21 @@ class PolicyController(Controller[PolicyState]):
             if decision.run_to_create is not None:
                 # Claim the cluster before any await: the same measurement wakes its other policies too.
                 self._claims[state.ref.uid] = self._cluster_of(state.obj)
-            # `decision.waits` is None unless a due run waits for a slot. Keep the earliest start of that wait.
-            state.waits = decision.waiting_for_slot_since and min(
-                state.waits or decision.waiting_for_slot_since, decision.waiting_for_slot_since
+            # `decision.waiting_for_slot_since` is None unless a due run waits for a slot. Keep the earliest start of that wait.
+            state.waiting_for_slot_since = decision.waiting_for_slot_since and min(
+                state.waiting_for_slot_since or decision.waiting_for_slot_since,
+                decision.waiting_for_slot_since,
             )
             deleted_runs = [
-                run for run in self._runs.own.get(state.ref.uid, {}) if not self._defrags.knows(run)
+                run
+                for run in self._runs.by_policy.get(state.ref.uid, {})
+                if not self._defrags.is_tracked(run)
             ]
             if not await self._write_policy_status(state, decision.status, decision.conditions):
                 return 0.0  # the policy was edited or deleted meanwhile
-            state.unwritten = None
+            state.unrecorded_create = None
             self._runs.forget(state.ref.uid, deleted_runs)
-            state.deleted.intersection_update(self._runs.own.get(state.ref.uid, ()))
+            state.deleted_run_uids.intersection_update(self._runs.by_policy.get(state.ref.uid, ()))
             # `told` is the attempt to create a run that is now to be reported.
             if decision.attempt_to_report is not None:
                 self._report_attempt(state, decision.attempt_to_report)
@@ -457,21 +486,25 @@ class PolicyController(Controller[PolicyState]):
         rank = self._rank(state)
         # The namespace of each run that gets a slot first: those of policies with a better rank, new runs, and
         # runs that are about to be created.
-        ahead = [other.ref.namespace for other in self if other.waits and self._rank(other) < rank]
+        ahead = [
+            other.ref.namespace
+            for other in self
+            if other.waiting_for_slot_since and self._rank(other) < rank
+        ]
         ahead += (
             self._runs.unfinished[uid][0]
-            for uid in self._runs.fresh
+            for uid in self._runs.not_started
             if uid in self._runs.unfinished
         )
         ahead += (namespace for namespace, _, _ in self._claims.values())
-        own_runs = self._runs.own.get(state.ref.uid, {})
+        own_runs = self._runs.by_policy.get(state.ref.uid, {})
         unfinished = {
             uid
             for uid, other in (self._runs.unfinished | self._claims).items()
-            if self._is_same_etcd(key, other) and uid not in state.abandoned
+            if self._is_same_etcd(key, other) and uid not in state.abandoned_run_uids
         }
         is_full = bool(state.samples) and state.samples[-1].no_space
-        sample_age = self._deps.clock.monotonic() - max(state.sampled, state.since)
+        sample_age = self._deps.clock.monotonic() - max(state.last_sampled_at, state.spec_seen_at)
         return PolicyInputs(
             policy=policy,
             generation=state.generation,
@@ -480,7 +513,7 @@ class PolicyController(Controller[PolicyState]):
             runs=tuple(
                 run
                 for uid, run in own_runs.items()
-                if run.phase.is_terminal or uid not in state.abandoned
+                if run.phase.is_terminal or uid not in state.abandoned_run_uids
             ),
             # Samples can be old, because a cluster that is gone or cannot be found is no longer measured.
             samples=state.samples if _is_fresh(state.samples, self._deps.clock.now()) else (),
@@ -491,23 +524,23 @@ class PolicyController(Controller[PolicyState]):
             refusal=refusal,
             attempt=attempt,
             cluster_fault=self._cluster_fault(key),
-            compaction_hint=state.hint,
+            compaction_hint=state.compaction_hint,
             connection_healthy=self._is_healthy_connection(key),
             measurement_overdue=sample_age >= _MAX_SAMPLE_AGE.total_seconds(),
-            ignore_samples_before=state.outdated_at,
+            ignore_samples_before=state.ignore_samples_before,
         )
 
     async def _check_crd(self, state: PolicyState) -> Condition | None:
         """Return a refusal if an older CRD may have dropped fields of the policy. Raises KubeError."""
         spec = state.obj["spec"]
-        state.checked = None
+        state.crd_checked_spec = None
         try:
-            await self._deps.authority.check_policy(
-                state.obj, self._deps.clock.monotonic() - state.since
+            await self._deps.coexistence.check_policy(
+                state.obj, self._deps.clock.monotonic() - state.spec_seen_at
             )
         except ClusterNotReady as error:
             return Condition(False, error.reason, str(error))
-        state.checked = spec
+        state.crd_checked_spec = spec
         return None
 
     async def _resume_unrecorded_attempt(
@@ -518,9 +551,9 @@ class PolicyController(Controller[PolicyState]):
         A create that got no answer is repeated, unless the spec has changed, the policy is suspended, or the
         run is known to have been created and deleted. For the run of a tick, that is left to `decide`.
         """
-        if state.unwritten is None:
+        if state.unrecorded_create is None:
             return None
-        generation, run, attempt = state.unwritten
+        generation, run, attempt = state.unrecorded_create
         if generation == state.generation and not policy.suspended:
             if attempt is None and self._was_created_and_deleted(state, run):
                 message = f"Created EtcdDefrag {run.name} ({run.cause})."
@@ -529,7 +562,7 @@ class PolicyController(Controller[PolicyState]):
                 if not _is_recorded(state, run):
                     return attempt
                 self._report_attempt(state, attempt)  # the status write succeeded without an answer
-                state.unwritten = None
+                state.unrecorded_create = None
                 return None
             if run.tick is None:  # `decide` names the run of a tick again, by the same name
                 return await self._create_run(state, policy, run)
@@ -538,14 +571,15 @@ class PolicyController(Controller[PolicyState]):
             self._defrags.on_update(
                 await self._deps.api.get(ETCD_DEFRAGS, state.ref.namespace, run.name)
             )
-        state.unwritten = None
+        state.unrecorded_create = None
         return None
 
     def _was_created_and_deleted(self, state: PolicyState, run: NewRun) -> bool:
         """Return whether a run with this name is indexed but gone. A repeat would create a second one."""
-        own_runs = self._runs.own.get(state.ref.uid, {})
+        own_runs = self._runs.by_policy.get(state.ref.uid, {})
         return any(
-            each.name == run.name and not self._defrags.knows(uid) for uid, each in own_runs.items()
+            each.name == run.name and not self._defrags.is_tracked(uid)
+            for uid, each in own_runs.items()
         )
 
     async def _create_run(
@@ -564,13 +598,15 @@ class PolicyController(Controller[PolicyState]):
             raise Conflict(f"EtcdDefragPolicy {state.ref} has changed meanwhile")
         resolved = {"cluster_ref": self._deps.resolver.reference(current)}
         policy = policy.model_copy(update={"spec": policy.spec.model_copy(update=resolved)})
-        state.unwritten = (state.generation, run, None)
+        state.unrecorded_create = (state.generation, run, None)
         try:
-            attempt = await make(self._deps, policy, current["spec"], run, self._defrags.on_update)
+            attempt = await create_policy_run(
+                self._deps, policy, current["spec"], run, self._defrags.on_update
+            )
         except Unavailable:
             await self._report_failing_create(state)
             raise
-        state.unwritten = (state.generation, run, attempt)
+        state.unrecorded_create = (state.generation, run, attempt)
         return attempt
 
     async def _report_failing_create(self, state: PolicyState) -> None:
@@ -589,7 +625,7 @@ class PolicyController(Controller[PolicyState]):
     async def _delete(self, state: PolicyState, run: Mapping[str, Any]) -> bool:
         """Delete a run unless it has changed since it was seen. Return whether this call has deleted it."""
         metadata = run["metadata"]
-        if metadata["uid"] in state.deleted or metadata.get("deletionTimestamp"):
+        if metadata["uid"] in state.deleted_run_uids or metadata.get("deletionTimestamp"):
             return False
         ref = ObjectRef(ETCD_DEFRAGS, metadata["namespace"], metadata["name"], metadata["uid"])
         self._deps.leadership.assert_held()
@@ -601,9 +637,9 @@ class PolicyController(Controller[PolicyState]):
             # A webhook may refuse it. Give up, because an old run must not block the creation of the next.
             log_fields = {"object": str(ref), "error": str(error)}
             log.warning("cannot delete a run", extra=log_fields)
-            state.deleted.add(ref.uid)
+            state.deleted_run_uids.add(ref.uid)
             return False
-        state.deleted.add(ref.uid)
+        state.deleted_run_uids.add(ref.uid)
         return True
 
     async def _write_policy_status(
@@ -632,15 +668,15 @@ class PolicyController(Controller[PolicyState]):
                 str((find_condition(status.conditions, each) or {}).get("reason") or "")
                 for each in (PolicyCondition.ACTIVE, PolicyCondition.HEALTHY)
             )
-            if state.deferral and state.deferral.seconds is None:
+            if state.deferral and state.deferral.max_seconds is None:
                 reasons[OTHER_CONTROLLER] += 1
                 continue
             reasons[healthy if healthy == PolicyResult.CLUSTER_NOT_FOUND else active] += 1
-            metrics.POLICY_NEXT_RUN.show(status.next_schedule_time, *labels)
-            metrics.POLICY_LAST_SUCCESS.show(status.last_successful_time, *labels)
-            metrics.POLICY_UNSUCCESSFUL_TICKS.show(status.unsuccessful_ticks or 0, *labels)
+            metrics.POLICY_NEXT_RUN.add_series(status.next_schedule_time, *labels)
+            metrics.POLICY_LAST_SUCCESS.add_series(status.last_successful_time, *labels)
+            metrics.POLICY_UNSUCCESSFUL_TICKS.add_series(status.unsuccessful_ticks or 0, *labels)
         for reason, count in reasons.items():
-            metrics.POLICIES.show(count, reason)
+            metrics.POLICIES.add_series(count, reason)
 
     def _report_attempt(self, state: PolicyState, attempt: RunAttempt) -> None:
         """Count an outcome in the metrics, and post its Event.
@@ -648,8 +684,8 @@ class PolicyController(Controller[PolicyState]):
         A condition that stays true is judged at every measurement. So a repeated outcome gets no Event, and is
         counted only for a tick. A created run is always reported.
         """
-        previous = state.told
-        state.told = attempt
+        previous = state.last_reported_attempt
+        state.last_reported_attempt = attempt
         outcome = (attempt.run.cause, attempt.result)
         is_repeat = previous is not None and (previous.run.cause, previous.result) == outcome
         is_created = attempt.result is PolicyResult.CREATED
@@ -680,7 +716,7 @@ def _is_recorded(state: PolicyState, run: NewRun) -> bool:
 def _uncounted_runs(state: PolicyState) -> set[str]:
     """Return the names of the policy's runs whose results its status has not counted yet."""
     names = {each.name for each in EtcdDefragPolicyStatus.from_object(state.obj).active}
-    return names | {state.unwritten[1].name} if state.unwritten else names
+    return names | {state.unrecorded_create[1].name} if state.unrecorded_create else names
 
 
 def _is_fresh(samples: Sequence[ClusterSample], now: datetime) -> bool:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Generic, TypeVar
 
 from etcdmaint.api.objects import cluster_key_of
-from etcdmaint.handlers.runtime.controller import Tracked
+from etcdmaint.handlers.runtime.controller import TrackedObject
 from etcdmaint.kube.resources import ObjectRef
 
-T = TypeVar("T", bound=Tracked)
+T = TypeVar("T", bound=TrackedObject)
 
 
 class PolicyIndex(Generic[T]):
@@ -21,7 +21,7 @@ class PolicyIndex(Generic[T]):
         self._policies: dict[tuple[str, str], list[T]] = {}
         self._names: dict[T, tuple[str, str]] = {}
 
-    def note(self, policy: T, exists: bool) -> None:
+    def update(self, policy: T, exists: bool) -> None:
         """Update the index for a policy that is new, has changed, or no longer `exists`."""
         name = cluster_key_of(policy.obj)[:2] if exists else None
         if self._names.get(policy) == name:
@@ -35,6 +35,6 @@ class PolicyIndex(Generic[T]):
             self._names[policy] = name
             self._policies.setdefault(name, []).append(policy)
 
-    def naming(self, cluster: ObjectRef) -> tuple[T, ...]:
+    def policies_for(self, cluster: ObjectRef) -> tuple[T, ...]:
         """Return the policies that name this cluster, or one of another kind with its name."""
         return tuple(self._policies.get((cluster.namespace, cluster.name), ()))

@@ -34,7 +34,7 @@ from etcdmaint.api.vocabulary import (
 from etcdmaint.defrag.cluster.view import PAUSED
 from etcdmaint.defrag.scheduling.policy_record import NewRun, PolicyRun, RunAttempt
 from etcdmaint.errors import InvalidInput
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.client import Conflict, Forbidden, Json, NotFound, Rejected
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 from etcdmaint.kube.targets.namespace_hint import namespace_hint
@@ -50,11 +50,11 @@ _RESOURCES: Final = {
 class RunIndex:
     """Indexes all EtcdDefrags by their UIDs: which policy controls each, and which are unfinished."""
 
-    own: dict[str, dict[str, PolicyRun]] = field(default_factory=dict)
+    by_policy: dict[str, dict[str, PolicyRun]] = field(default_factory=dict)
     """The runs of each policy, by the policy's UID and then the run's."""
     unfinished: dict[str, ClusterKey] = field(default_factory=dict)
     """The cluster of each unfinished run, with or without a policy."""
-    fresh: set[str] = field(default_factory=set)
+    not_started: set[str] = field(default_factory=set)
     """The runs that have no phase yet. They may begin at any moment."""
     paused: set[str] = field(default_factory=set)
     """The runs whose status says that they have stopped for a pause."""
@@ -68,40 +68,40 @@ class RunIndex:
             self.unfinished.pop(uid, None)
         else:
             self.unfinished[uid] = cluster
-        (self.fresh.discard if phase else self.fresh.add)(uid)
+        (self.not_started.discard if phase else self.not_started.add)(uid)
         progressing = find_condition(status.conditions, DefragCondition.PROGRESSING) or {}
         (self.paused.add if progressing.get("reason") == PAUSED else self.paused.discard)(uid)
-        if policy := controller_of(obj):
+        if policy := owner_policy_uid(obj):
             ended = format_time(status.completed_at) if status.completed_at else ""
             run = PolicyRun(obj["metadata"]["name"], phase, ended, obj)
-            self.own.setdefault(policy, {})[uid] = run
+            self.by_policy.setdefault(policy, {})[uid] = run
         else:  # a person may have removed the ownerReference
-            for runs in self.own.values():
+            for runs in self.by_policy.values():
                 runs.pop(uid, None)
 
     def remove(self, obj: Json, *, counted: bool) -> None:
         """Remove an EtcdDefrag that is gone.
 
-        A finished run stays in `own` until `forget`, unless its policy's status has `counted` its result.
+        A finished run stays in `by_policy` until `forget`, unless its policy's status has `counted` its result.
         """
         uid = obj["metadata"]["uid"]
-        policy = controller_of(obj)
+        policy = owner_policy_uid(obj)
         self.unfinished.pop(uid, None)
-        self.fresh.discard(uid)
+        self.not_started.discard(uid)
         self.paused.discard(uid)
-        runs = self.own.get(policy, {})
+        runs = self.by_policy.get(policy, {})
         if uid in runs and (counted or not runs[uid].phase.is_terminal):
             del runs[uid]
         if not runs:
-            self.own.pop(policy, None)
+            self.by_policy.pop(policy, None)
 
     def forget(self, policy: str, uids: Iterable[str]) -> None:
         """Drop deleted runs of a policy, once its status has counted their results."""
         for uid in uids:
-            self.own.get(policy, {}).pop(uid, None)
+            self.by_policy.get(policy, {}).pop(uid, None)
 
 
-def controller_of(obj: Mapping[str, Any]) -> str:
+def owner_policy_uid(obj: Mapping[str, Any]) -> str:
     """Return the UID of the policy that controls an EtcdDefrag, or "" if there is none.
 
     Only the ownerReference counts, because a label proves nothing.
@@ -112,7 +112,7 @@ def controller_of(obj: Mapping[str, Any]) -> str:
     return ""
 
 
-def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> Json:
+def run_manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> Json:
     """Build the EtcdDefrag for a policy's run. `spec` is the policy's spec as it was written.
 
     Fields at their defaults are left out, because an older CRD that lacks such a field would refuse it.
@@ -159,7 +159,7 @@ def manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun) -> 
 
 def is_same_run(found: Json, wanted: Json) -> bool:
     """Return whether the EtcdDefrag `found` has the same policy and spec as `wanted`, with defaults."""
-    if controller_of(found) != controller_of(wanted):
+    if owner_policy_uid(found) != owner_policy_uid(wanted):
         return False
     try:
         specs = [parse(EtcdDefragSpec, obj.get("spec")) for obj in (found, wanted)]
@@ -168,16 +168,16 @@ def is_same_run(found: Json, wanted: Json) -> bool:
     return specs[0] == specs[1]
 
 
-async def make(
-    deps: Dependencies,
+async def create_policy_run(
+    deps: ControllerDependencies,
     policy: EtcdDefragPolicy,
     spec: Mapping[str, Any],
     run: NewRun,
-    made: Callable[[Json], object],
+    on_created: Callable[[Json], object],
 ) -> RunAttempt:
     """Check that the cluster exists and is not paused, create the run, and return the outcome.
 
-    `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `made` at once, because the
+    `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `on_created` at once, because the
     watch may take a while to show it. Raises KubeError if the outcome is not known.
 
     `run` is what the policy has decided to create, with its name and cause. A refusal is returned as an
@@ -186,7 +186,7 @@ async def make(
     try:
         if fault := await _cluster_fault(deps, policy):
             return RunAttempt(run, *fault)
-        wanted = manifest(policy, spec, run)
+        wanted = run_manifest(policy, spec, run)
         # Only the operator's leading replica may write.
         deps.leadership.assert_held()
         try:
@@ -206,12 +206,12 @@ async def make(
             raise
         message = f"EtcdDefrag {run.name} could not be created: {error}"
         return RunAttempt(run, PolicyResult.STAMP_FAILED, message)
-    made(created)
+    on_created(created)
     return RunAttempt(run, PolicyResult.CREATED, f"Created EtcdDefrag {run.name} ({run.cause}).")
 
 
 async def _cluster_fault(
-    deps: Dependencies, policy: EtcdDefragPolicy
+    deps: ControllerDependencies, policy: EtcdDefragPolicy
 ) -> tuple[PolicyResult, str] | None:
     """Read the policy's cluster from the API server, and return the result of `cluster_fault` for it."""
     reference = policy.spec.cluster_ref

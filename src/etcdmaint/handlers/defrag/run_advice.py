@@ -14,10 +14,10 @@ from etcdmaint.api.objects import nested_mapping
 from etcdmaint.etcd.target import SettingNames
 from etcdmaint.kube.client import Json
 
-IMMUTABLE = "The spec of a run is immutable"
+SPEC_IS_IMMUTABLE = "The spec of a run is immutable"
 
 
-def fields_of_run(run: Json, of_cluster: SettingNames) -> SettingNames:
+def setting_names_for_run(run: Json, of_cluster: SettingNames) -> SettingNames:
     """Return how messages name each setting: as in `of_cluster`, but with those of this EtcdDefrag added."""
     source = _policy_of(run) or "a new EtcdDefrag"
     fields = replace(
@@ -36,7 +36,7 @@ def how_to_change_spec(run: Json) -> str:
     """Return the sentence that follows a fault in the spec of this EtcdDefrag."""
     policy = _policy_of(run)
     step = f"edit {policy}" if policy else "create a new EtcdDefrag"
-    return f"{IMMUTABLE}: to change it, {step}"
+    return f"{SPEC_IS_IMMUTABLE}: to change it, {step}"
 
 
 def _policy_of(run: Json) -> str:

@@ -19,9 +19,9 @@ from etcdmaint.api.objects import ClusterKey
 from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.types import format_id
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.handlers.runtime.run_status import read_state
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
+from etcdmaint.handlers.runtime.run_status import read_run_state
 from etcdmaint.kube.client import Json
 from etcdmaint.observability import metrics
 from etcdmaint.observability.metrics import DEFRAGMENT
@@ -54,14 +54,14 @@ class _Summary:
 class RunMetrics:
     """Sets the gauges about EtcdDefrags."""
 
-    def __init__(self, deps: Dependencies) -> None:
+    def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps
         self._summaries: dict[str, _Summary] = {}
         """The latest summary of each EtcdDefrag, by its UID."""
         self._successes: dict[ClusterKey, datetime] = {}
         """For each cluster, the end of the newest successful run that has been deleted."""
 
-    def on_delete(self, tracked: Tracked) -> None:
+    def on_delete(self, tracked: TrackedObject) -> None:
         """Remember a deleted run's success. It must still end the alert for a failed run that is kept."""
         run = self._summary(tracked)
         del self._summaries[tracked.ref.uid]
@@ -79,12 +79,16 @@ class RunMetrics:
             by_cluster.setdefault(self._deps.resolver.key(tracked.obj), []).append(run)
             if not run.phase.is_terminal:
                 # An orphan is an unfinished run that no task is working on.
-                # Tasks start only once the controller has `listed` all runs.
-                orphans += runs.listed and tracked.task is None and not tracked.deleting
-                metrics.RUN_START.show(
+                # Tasks start only once the controller has `has_listed_all` all runs.
+                orphans += (
+                    runs.has_listed_all and tracked.task is None and not tracked.is_being_deleted
+                )
+                metrics.RUN_START.add_series(
                     run.running_since, tracked.ref.namespace, tracked.ref.name, DEFRAGMENT
                 )
-        listed_kinds = {controller.resource.kind for controller in clusters if controller.listed}
+        listed_kinds = {
+            controller.resource.kind for controller in clusters if controller.has_listed_all
+        }
         existing = {tracked.ref.key for controller in clusters for tracked in controller}
         for cluster, cluster_runs in by_cluster.items():
             # A cluster's key is (namespace, name, kind). It is known to be gone only once its kind is listed.
@@ -93,9 +97,9 @@ class RunMetrics:
         for phase in RunPhase:
             # Export a count of 0 too, because "none failed" must differ from "not scraped".
             if phase is not RunPhase.NEW or phases[phase]:
-                metrics.RUNS.show(phases[phase], DEFRAGMENT, phase)
-        metrics.ORPHANED_RUNS.show(orphans)
-        metrics.ACTIVE_RUNS.show(self._deps.queue.running, DEFRAGMENT)
+                metrics.RUNS.add_series(phases[phase], DEFRAGMENT, phase)
+        metrics.ORPHANED_RUNS.add_series(orphans)
+        metrics.ACTIVE_RUNS.add_series(self._deps.queue.running, DEFRAGMENT)
 
     def _show_cluster(self, cluster: ClusterKey, runs: list[_Summary], *, is_gone: bool) -> None:
         """Set the gauges of one cluster. `is_gone`: its EtcdConnection or EtcdCluster does not exist."""
@@ -112,14 +116,14 @@ class RunMetrics:
                     _keep_greatest(by_member, member, seconds if passed else 0.0)
         if RunPhase.FAILED in newest and cluster in self._successes:
             _keep_greatest(newest, RunPhase.COMPLETE, self._successes[cluster])
-        metrics.LAST_SUCCESS.show(newest.get(RunPhase.COMPLETE), *cluster, DEFRAGMENT)
-        metrics.LAST_FAILURE.show(newest.get(RunPhase.FAILED), *cluster, DEFRAGMENT)
+        metrics.LAST_SUCCESS.add_series(newest.get(RunPhase.COMPLETE), *cluster, DEFRAGMENT)
+        metrics.LAST_FAILURE.add_series(newest.get(RunPhase.FAILED), *cluster, DEFRAGMENT)
         for member, seconds in by_member.items():
-            metrics.MEMBER_LAST_SUCCESS.show(seconds, *cluster, member)
+            metrics.MEMBER_LAST_SUCCESS.add_series(seconds, *cluster, member)
         if turns := [run.longest_turn for run in runs if run.longest_turn is not None]:
-            metrics.LONGEST_TURN.show(max(turns), *cluster, DEFRAGMENT)
+            metrics.LONGEST_TURN.add_series(max(turns), *cluster, DEFRAGMENT)
 
-    def _summary(self, tracked: Tracked) -> _Summary:
+    def _summary(self, tracked: TrackedObject) -> _Summary:
         """Return the summary of the run's current version, and cache it."""
         summary = self._summaries.get(tracked.ref.uid)
         if summary is None or summary.obj is not tracked.obj:
@@ -146,7 +150,7 @@ def _summarize(obj: Json) -> _Summary:
         longest_turn=max(turns, default=None),
         members=_with_labels(members),
         lacked_cluster=phase is RunPhase.FAILED
-        and read_state(obj).reason == ClusterNotFound.reason,
+        and read_run_state(obj).reason == ClusterNotFound.reason,
     )
 
 

@@ -52,7 +52,7 @@ class AbsenceLog:
         self._flapped_at: dict[int, datetime] = {}
         """For each member that flaps, when it was last lost or last returned."""
 
-    def expect(self, members: tuple[ConnectionMember, ...]) -> None:
+    def set_known_members(self, members: tuple[ConnectionMember, ...]) -> None:
         """Set the members that are lost if none can be asked. One that has never started has no endpoint."""
         self._names = {
             each.member_id: each.name or format_id(each.member_id)
@@ -60,23 +60,25 @@ class AbsenceLog:
             if each.endpoint
         }
 
-    def note(self, found: Measurement, now: datetime, is_in_turn: Callable[[int], bool]) -> None:
-        """Follow a measurement. `is_in_turn` says whether the operator may have blocked a member meanwhile."""
+    def add_measurement(
+        self, measurement: Measurement, now: datetime, may_have_defragmented: Callable[[int], bool]
+    ) -> None:
+        """Follow a measurement. `may_have_defragmented` says whether the operator may have blocked a member meanwhile."""
         now = now.replace(microsecond=0)
-        faults: Mapping[int, EtcdError] = found.faults
-        if found.cluster_id is not None:
-            self.expect(found.members)
-            self._note_removals({each.member_id for each in found.members}, now)
-        elif isinstance(found.error, EtcdError):
-            faults = dict.fromkeys(self._names, found.error)
-        answering = {each.member_id for each in found.members if each.role is not None}
+        faults: Mapping[int, EtcdError] = measurement.faults
+        if measurement.cluster_id is not None:
+            self.set_known_members(measurement.members)
+            self._note_removals({each.member_id for each in measurement.members}, now)
+        elif isinstance(measurement.error, EtcdError):
+            faults = dict.fromkeys(self._names, measurement.error)
+        answering = {each.member_id for each in measurement.members if each.role is not None}
         for member_id in self._names:
             fault = faults.get(member_id)
             if member_id in answering:
                 self._note_answer(member_id, now)
             elif fault and _is_silence(fault):
                 has_timed_out = any(map(may_be_blocked, (fault, *endpoint_faults(fault))))
-                if not (has_timed_out and is_in_turn(member_id)):
+                if not (has_timed_out and may_have_defragmented(member_id)):
                     self._note_silence(member_id, fault, now)
 
     def _note_silence(self, member_id: int, fault: EtcdError, now: datetime) -> None:

@@ -27,7 +27,7 @@ from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.monitor.surveyor import ShiftedPeriods, Surveyor
 from etcdmaint.handlers.runtime.connection_pool import SharedConnection
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.compacted import CompactionObserver
 from etcdmaint.health.measurement import Measurement, unreachable
 from etcdmaint.health.observation import ClusterStatus
@@ -57,14 +57,16 @@ class EtcdMonitor:
 
     - `client`: the connection, or None. `error` then says why, if an attempt has failed.
     - `target`: the endpoints and credentials as last read from the object, even if connecting has failed.
-    - `witness`: what etcd has shown so far of how far it is compacted.
+    - `compaction_observer`: what etcd has shown so far of how far it is compacted.
     """
 
-    def __init__(self, deps: Dependencies, ref: ObjectRef, intervals: ConnectionIntervals) -> None:
+    def __init__(
+        self, deps: ControllerDependencies, ref: ObjectRef, intervals: ConnectionIntervals
+    ) -> None:
         self.client: ClusterClient | None = None
         self.target: Target | None = None
         self.error: EtcdmaintError | None = None
-        self.witness = CompactionObserver()
+        self.compaction_observer = CompactionObserver()
         self._deps = deps
         self._ref = ref
         self._intervals = intervals
@@ -73,7 +75,7 @@ class EtcdMonitor:
         self._surveyor = Surveyor(
             deps.clock,
             self._periods,
-            self.witness,
+            self.compaction_observer,
             period=intervals.refresh_members,
             timeout=intervals.rpc_timeout,
         )
@@ -85,21 +87,28 @@ class EtcdMonitor:
     # Connecting
 
     async def open(
-        self, generation: int, *, urgent: bool = False, own_dial: bool = False
+        self, generation: int, *, urgent: bool = False, redial_after_failure: bool = False
     ) -> ClusterClient | None:
         """Return a client, or None with the cause in `error`. Reconnect if the spec or a Secret has changed.
 
         - `generation`: the object's `metadata.generation`, which shows a changed spec.
         - `urgent`: postpone the periodic read of Secrets and members, which can take half a minute.
-        - `own_dial`: if another monitor's attempt to connect fails meanwhile, try again instead of sharing
+        - `redial_after_failure`: if another monitor's attempt to connect fails meanwhile, try again instead of sharing
           its error.
 
         Raises KubeError if the API server is needed and does not answer.
         """
-        return await self._open(generation, urgent=urgent, check_seeds=False, own_dial=own_dial)
+        return await self._open(
+            generation, urgent=urgent, check_seeds=False, redial_after_failure=redial_after_failure
+        )
 
     async def _open(
-        self, generation: int, *, urgent: bool, check_seeds: bool, own_dial: bool = False
+        self,
+        generation: int,
+        *,
+        urgent: bool,
+        check_seeds: bool,
+        redial_after_failure: bool = False,
     ) -> ClusterClient | None:
         """Do the work of `open`. `check_seeds` also checks that the spec's endpoints lead to one cluster."""
         # Another connection has found that an endpoint of the spec leads to another cluster. Check now.
@@ -117,7 +126,9 @@ class EtcdMonitor:
         target_is_stale = self._periods.is_due(self._target_read_at, self._intervals.reread_secrets)
         try:
             if self._connection is None or target_is_stale or spec_changed:
-                self._connection = await self._connect(generation, own_dial=own_dial)
+                self._connection = await self._connect(
+                    generation, redial_after_failure=redial_after_failure
+                )
                 self.client = self._connection.client
                 self._target_read_at = now
             interval = 0.0 if self._must_reread_members else self._intervals.refresh_members
@@ -137,10 +148,10 @@ class EtcdMonitor:
             if self._connection is not None:
                 self._deps.connections.retire(self._connection)
             await self.close()
-            self.distrust()
+            self.reread_everything()
         return self.client
 
-    async def _connect(self, generation: int, *, own_dial: bool) -> SharedConnection:
+    async def _connect(self, generation: int, *, redial_after_failure: bool) -> SharedConnection:
         """Read the object and its Secrets, and return a connection for them, if possible the current one."""
         ref = ClusterRef(name=self._ref.name, kind=ClusterKind(self._ref.resource.kind))
         try:
@@ -161,7 +172,7 @@ class EtcdMonitor:
         address = target.dial_settings
         self.target = target
         self._target_generation = generation
-        if self._connection is not None and self._connection.address == address:
+        if self._connection is not None and self._connection.dial_settings == address:
             return self._connection
         await self.close()
         self._must_reread_members = False
@@ -169,7 +180,12 @@ class EtcdMonitor:
         deps = self._deps
         dial = partial(deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE)
         return await deps.connections.acquire(
-            self._ref.uid, address, dial, deps.clock, self._ref.namespace, own_dial=own_dial
+            self._ref.uid,
+            address,
+            dial,
+            deps.clock,
+            self._ref.namespace,
+            redial_after_failure=redial_after_failure,
         )
 
     async def close(self) -> None:
@@ -180,7 +196,7 @@ class EtcdMonitor:
         if connection is not None:
             await self._deps.connections.release(connection)
 
-    def distrust(self) -> None:
+    def reread_everything(self) -> None:
         """After a failure, have the object, its Secrets, the member list and /metrics read again."""
         self._target_read_at = -math.inf
         self.reread_members()
@@ -236,7 +252,7 @@ class EtcdMonitor:
         """Take one survey. If a member does not answer, have everything read again next time."""
         survey, measurement = await self._surveyor.measure(client, target, compaction_gap)
         if survey.members_without_status:
-            self.distrust()
+            self.reread_everything()
         return survey, measurement
 
     @property

@@ -51,14 +51,14 @@ class ShiftedPeriods:
 # Log lines show this name, and it is the monitor's work that they report.
 log = logging.getLogger("etcdmaint.handlers.monitor.etcd_monitor")
 
-PROBE_TIMEOUT = 2.0
+HEALTH_READ_TIMEOUT_SECONDS = 2.0
 """The seconds that a health read may take. Its result is reused for half of that time."""
 
 
 class Surveyor:
     """Takes the surveys of one etcd, and decides when a new scrape or a count of keys is due.
 
-    Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates `witness`, the
+    Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates `compaction_observer`, the
     observer of how far etcd is compacted.
 
     A scrape also happens without an earlier survey, after `expire_scrape`, and if a survey shows that the last
@@ -69,14 +69,14 @@ class Surveyor:
         self,
         clock: Clock,
         periods: ShiftedPeriods,
-        witness: CompactionObserver,
+        compaction_observer: CompactionObserver,
         *,
         period: float,
         timeout: float,
     ) -> None:
         self._clock = clock
         self._periods = periods
-        self._witness = witness
+        self._witness = compaction_observer
         self._period = period
         self._timeout = timeout
         self._health_read = _CachedHealthRead(clock)
@@ -218,7 +218,7 @@ class Surveyor:
 
 
 class _CachedHealthRead:
-    """Calls `probe` at most once a second, however often the cluster is measured."""
+    """Calls `health_read_error` at most once a second, however often the cluster is measured."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -228,9 +228,9 @@ class _CachedHealthRead:
     async def error(self, client: ClusterClient, prefix: str) -> EtcdError | None:
         """Return why etcd answers no read, or None if it does."""
         now = self._clock.monotonic()
-        if now - self._read_at >= PROBE_TIMEOUT / 2:
+        if now - self._read_at >= HEALTH_READ_TIMEOUT_SECONDS / 2:
             self._read_at = now
-            self._error = await probe(client, prefix)
+            self._error = await health_read_error(client, prefix)
         return self._error
 
 
@@ -238,7 +238,7 @@ def _health_key(prefix: str) -> bytes:
     return f"{prefix}/health".encode()
 
 
-async def probe(client: ClusterClient, prefix: str) -> EtcdError | None:
+async def health_read_error(client: ClusterClient, prefix: str) -> EtcdError | None:
     """Make one linearizable read, and return why no voter answers it, or None if one does.
 
     This is kube-apiserver's health check (its factory/etcd3.go). Any voter will do, because one that is being
@@ -249,10 +249,12 @@ async def probe(client: ClusterClient, prefix: str) -> EtcdError | None:
     with contextlib.suppress(EtcdError):
         first, *others = voter_clients(client).values()
         if others:
-            await first.range(key, timeout=PROBE_TIMEOUT / 8)
+            await first.range(key, timeout=HEALTH_READ_TIMEOUT_SECONDS / 8)
             return None
     try:
-        await ask_any_voter(client, lambda member: member.range(key, timeout=PROBE_TIMEOUT))
+        await ask_any_voter(
+            client, lambda member: member.range(key, timeout=HEALTH_READ_TIMEOUT_SECONDS)
+        )
     except PermissionDenied:
         return None
     except EtcdError as error:

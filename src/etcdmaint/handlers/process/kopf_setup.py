@@ -59,7 +59,7 @@ def make_settings(*, instance: str) -> kopf.OperatorSettings:
     return settings
 
 
-async def whole_answer(
+async def read_whole_response(
     request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
     """Read a response to its end, and turn a broken one into an error that kopf retries.
@@ -101,5 +101,5 @@ def register_login(
             server=access.server,
             default_namespace=access.namespace,
             expiration=datetime.now(UTC) + _SESSION_LIFETIME,
-            aiohttp_session=open_session(access, *middlewares, whole_answer),
+            aiohttp_session=open_session(access, *middlewares, read_whole_response),
         )

@@ -21,7 +21,7 @@ class Outages:
     """Answers from what the controllers of this process know about full clusters."""
 
     protections: Sequence[ProtectionController]
-    measurements: Sequence[ClusterObjectController]
+    measuring_controllers: Sequence[ClusterObjectController]
     policies: PolicyController
 
     def is_rescuing(self) -> bool:
@@ -32,13 +32,17 @@ class Outages:
             for tracked in controller
         )
 
-    def may_rescue(self, cluster: ClusterKey, since: datetime) -> bool:
+    def may_have_rescued(self, cluster: ClusterKey, since: datetime) -> bool:
         """Return whether this or another replica may have rescued the cluster at any time from `since` on."""
         for tracked in filter(None, (controller.find(cluster) for controller in self.protections)):
             rescued_at = tracked.protector.acted_at.get(IncidentType.NO_SPACE)
             if rescued_at and rescued_at >= since.replace(microsecond=0):
                 return True
-            if tracked.was_full and tracked.allowed and tracked.allowed.rescue:
+            if (
+                tracked.was_full
+                and tracked.allowed_protection
+                and tracked.allowed_protection.rescue
+            ):
                 return True
         return False
 
@@ -48,13 +52,16 @@ class Outages:
             filter(None, (controller.find(cluster) for controller in self.protections))
         )
         measured = list(
-            filter(None, (controller.find(cluster) for controller in self.measurements))
+            filter(None, (controller.find(cluster) for controller in self.measuring_controllers))
         )
         if any(tracked.was_full for tracked in protected) or any(
             tracked.was_full for tracked in measured
         ):
             return True
-        has_rescue = any(tracked.allowed and tracked.allowed.rescue for tracked in protected)
+        has_rescue = any(
+            tracked.allowed_protection and tracked.allowed_protection.rescue
+            for tracked in protected
+        )
         return not has_rescue and any(
             self.policies.acts_on_no_space(tracked.ref) for tracked in measured
         )

@@ -31,10 +31,10 @@ from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.remedies.brake import has_brake_policy
 from etcdmaint.errors import KubeError
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.client import Json, read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.observability.protection import mark_brake
+from etcdmaint.observability.protection import record_brake_set
 from etcdmaint.protection.brakes import braking
 from etcdmaint.protection.brakes.brake_testing import (
     TEST_BRAKE_REASON,
@@ -69,7 +69,7 @@ class AutomaticBrakes:
     - `records`: the records from the status, and those of this process.
     """
 
-    def __init__(self, deps: Dependencies, ref: ObjectRef) -> None:
+    def __init__(self, deps: ControllerDependencies, ref: ObjectRef) -> None:
         self.policy: BrakePolicy | None = None
         self.brakes: list[Brake] = []
         self.records: tuple[BrakeRecord, ...] = ()
@@ -78,18 +78,18 @@ class AutomaticBrakes:
         self._ref = ref
         self._obj: Json = {}
         self._creators: dict[BrakeScope, CreatorSampler] = {}
-        self.ruled_out: list[BrakeScope] = []
+        self.ruled_out_scopes: list[BrakeScope] = []
         """The scopes whose user is not guessed again: the flood went on under that user's first brake."""
 
     @property
     def in_force(self) -> list[Brake]:
         """The brakes that have not ended, including those of people, but not one that is being withdrawn."""
         now = self._deps.api.server_now()
-        withdrawn = self.scopes(BrakeState.WITHDRAWN)
+        withdrawn = self.scopes_in_state(BrakeState.WITHDRAWN)
         unexpired = (brake for brake in self.brakes if now < brake.until)
         return [brake for brake in unexpired if not (brake.automatic and brake.scope in withdrawn)]
 
-    def scopes(self, state: BrakeState) -> list[BrakeScope]:
+    def scopes_in_state(self, state: BrakeState) -> list[BrakeScope]:
         """Return the scopes whose record has this state."""
         return [record.scope for record in self.records if record.state is state]
 
@@ -139,7 +139,7 @@ class AutomaticBrakes:
                 return bool(stored)
         return False
 
-    def obstacle(self, source: FloodOrigin) -> str:
+    def why_cannot_brake(self, source: FloodOrigin) -> str:
         """Return a sentence on why this flood cannot be braked automatically, or "" if it can.
 
         "That command" is the `etcdmaint brake` command that the flood's message gives before this sentence.
@@ -154,7 +154,9 @@ class AutomaticBrakes:
             return f"No brake applies in namespace {source.namespace}."
         if source.resource not in self.policy.automatic_resources:
             return "The operator sets no brake, because the chart value brake.resources does not list them."
-        for scope in (s for s in self.scopes(BrakeState.LIFTED) if s.resource == source.resource):
+        for scope in (
+            s for s in self.scopes_in_state(BrakeState.LIFTED) if s.resource == source.resource
+        ):
             return f"A person has lifted the brake on {scope}, so no other is set in this flood episode."
         return ""
 
@@ -164,21 +166,21 @@ class AutomaticBrakes:
         await creators.observe(self._deps.api, seconds)
         return creators
 
-    async def users(
+    async def likely_users(
         self, scope: BrakeScope, seconds: float, has_stored: Callable[[], Awaitable[bool]]
     ) -> tuple[str, ...]:
         """Watch for up to `seconds`, and return who may be creating a scope's objects, the likeliest first.
 
-        Users in `ruled_out` are left out. A user comes last if a brake on that user was withdrawn, or if the
+        Users in `ruled_out_scopes` are left out. A user comes last if a brake on that user was withdrawn, or if the
         user's requests were seen while `has_stored` found no new object.
         """
         began = self._deps.clock.monotonic()
         creators = await self._observed(BrakeScope(scope.resource), seconds)
         if not await has_stored():
             creators.note_nothing_stored(began)
-        ruled_out = (s for s in self.ruled_out if s.resource == scope.resource)
+        ruled_out = (s for s in self.ruled_out_scopes if s.resource == scope.resource)
         excluded = {each.user for each in ruled_out if each.namespace in ("", scope.namespace)}
-        unlikely = {each.user for each in self.scopes(BrakeState.WITHDRAWN)}.union(
+        unlikely = {each.user for each in self.scopes_in_state(BrakeState.WITHDRAWN)}.union(
             creators.users_seen_without_growth
         )
         # Rank twice: first without the unlikely users, and then with them, which puts them last.
@@ -207,7 +209,7 @@ class AutomaticBrakes:
         except (KubeError, TimeoutError):
             return False
 
-    async def check(self, scope: BrakeScope) -> None:
+    async def check_admission(self, scope: BrakeScope) -> None:
         """Raise KubeError if the API server would not admit such a brake."""
         assert self.policy is not None
         api = self._deps.api
@@ -216,29 +218,31 @@ class AutomaticBrakes:
         )
         await set_brake(api, brake, dry_run=True)
 
-    async def set(
-        self, scope: BrakeScope, *, after_rescue: bool = False, trial: bool = False
+    async def set_brake(
+        self, scope: BrakeScope, *, after_rescue: bool = False, is_test: bool = False
     ) -> str:
         """Create a brake, record it, and check that it is enforced. Post an Event, and return its main text.
 
-        With `trial`, it is the short test brake on a user.
+        With `is_test`, it is the short test brake on a user.
         """
         assert self.policy is not None
         api = self._deps.api
         clock = self._deps.clock
-        seconds = TEST_BRAKE_SECONDS if trial else self.policy.automatic_brake_seconds
+        seconds = TEST_BRAKE_SECONDS if is_test else self.policy.automatic_brake_seconds
         brake = braking.automatic_brake(scope, api.server_now(), seconds, after_rescue=after_rescue)
-        brake = replace(brake, reason=TEST_BRAKE_REASON) if trial else brake
+        brake = replace(brake, reason=TEST_BRAKE_REASON) if is_test else brake
         await (set_after_rescue(api, brake, clock) if after_rescue else set_brake(api, brake))
-        mark_brake(scope, clock.now(), *self._ref.key)
+        record_brake_set(scope, clock.now(), *self._ref.key)
         self.brakes.append(brake)
         try:
-            await self.store((*self.records, BrakeRecord.from_scope(scope, BrakeState.IN_FORCE)))
+            await self.store_records(
+                (*self.records, BrakeRecord.from_scope(scope, BrakeState.IN_FORCE))
+            )
         except KubeError as error:
             log.debug("cannot record a brake yet", extra={"error": str(error)})
         confirmed = await is_in_force(api, brake, clock, _CONFIRM_SECONDS)
         remarks = "" if confirmed else " The API server does not enforce it yet."
-        remarks += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}" if trial else ""
+        remarks += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}" if is_test else ""
         message = f"EtcdBrake {brake.name} denies new {scope}.{remarks}"
         self._deps.events.post(
             self._ref, EventSeverity.WARNING, "Braked", f"{message} Nothing is deleted."
@@ -261,20 +265,22 @@ class AutomaticBrakes:
             calm=calm,
         )
 
-    async def tidy(self, *, needed: bool, calm: list[str]) -> list[Brake]:
+    async def prune_and_find_renewable(self, *, needed: bool, calm: list[str]) -> list[Brake]:
         """Update the records, and delete the brakes that are over. Return the brakes that may be renewed now.
 
         `needed` and `calm` are as for `review`. A brake that a person has lifted gets an Event.
         """
         if self.policy is None:
             # Without the policy all brakes are void, and no person has lifted them.
-            await self.store(())
+            await self.store_records(())
             return []
-        lifted_before = self.scopes(BrakeState.LIFTED)
+        lifted_before = self.scopes_in_state(BrakeState.LIFTED)
         review = self.review(needed=needed, calm=calm)
-        await self.store(review.records)
-        self.ruled_out = [s for s in self.ruled_out if s in self.scopes(BrakeState.WITHDRAWN)]
-        for scope in (s for s in self.scopes(BrakeState.LIFTED) if s not in lifted_before):
+        await self.store_records(review.records)
+        self.ruled_out_scopes = [
+            s for s in self.ruled_out_scopes if s in self.scopes_in_state(BrakeState.WITHDRAWN)
+        ]
+        for scope in (s for s in self.scopes_in_state(BrakeState.LIFTED) if s not in lifted_before):
             message = f"The brake on {scope} was lifted. It is not set again in this flood episode."
             self._deps.events.post(self._ref, EventSeverity.NORMAL, "BrakeLifted", message)
         # If the policy lists no resource for automatic brakes, the operator has no right to delete any.
@@ -304,14 +310,16 @@ class AutomaticBrakes:
     async def withdraw(self, scope: BrakeScope, why: str) -> None:
         """Record a brake on a user as withdrawn, and post an Event. The user may be the wrong one.
 
-        `tidy` deletes the brake later, once the record can be stored.
+        `prune_and_find_renewable` deletes the brake later, once the record can be stored.
         """
         message = f"The brake on {scope} is withdrawn. {why}"
         self._deps.events.post(self._ref, EventSeverity.WARNING, "BrakeWithdrawn", message)
         with suppress(KubeError):
-            await self.store((*self.records, BrakeRecord.from_scope(scope, BrakeState.WITHDRAWN)))
+            await self.store_records(
+                (*self.records, BrakeRecord.from_scope(scope, BrakeState.WITHDRAWN))
+            )
 
-    async def store(self, records: tuple[BrakeRecord, ...]) -> None:
+    async def store_records(self, records: tuple[BrakeRecord, ...]) -> None:
         """Keep these records, the last one for each scope, and write them to the status if they differ."""
         self.records = tuple({each.scope: each for each in records}.values())
         if self.is_own_etcd and set(self.records) != set(

@@ -16,7 +16,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.protection import Incident
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import KubeError
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.client import read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.protection.incidents import (
@@ -37,7 +37,7 @@ _UPDATE_SECONDS = 60.0
 class IncidentWriter:
     """Writes the incidents of one object."""
 
-    def __init__(self, deps: Dependencies, ref: ObjectRef) -> None:
+    def __init__(self, deps: ControllerDependencies, ref: ObjectRef) -> None:
         self._deps = deps
         self._ref = ref
         self._written: tuple[Incident, ...] = ()

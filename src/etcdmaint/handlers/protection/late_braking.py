@@ -32,7 +32,7 @@ from etcdmaint.errors import EtcdmaintError, KubeError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.protection.brakes import AutomaticBrakes
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.protection.brakes.decision import BrakeAction, BrakeInputs, decide
 from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
@@ -83,7 +83,7 @@ class _Outage:
 class LateBraking:
     """Offers the rescues of one object a brake. `offer` implements `protector.FindBrake`."""
 
-    def __init__(self, deps: Dependencies, ref: ObjectRef) -> None:
+    def __init__(self, deps: ControllerDependencies, ref: ObjectRef) -> None:
         self._deps = deps
         self._ref = ref
         self._outage: _Outage | None = None
@@ -140,7 +140,7 @@ class LateBraking:
         await outage.find_source(cluster.client(member_id), keyspace)
         if (source := outage.source) is None:
             return None
-        if obstacle := brakes.obstacle(source):
+        if obstacle := brakes.why_cannot_brake(source):
             raise _NoLateBrake(obstacle)
         if any(each.after_rescue for each in brakes.in_force):
             raise _NoLateBrake("etcd has filled up under the brake of an earlier rescue")
@@ -158,7 +158,10 @@ class LateBraking:
             if outage.scope is None and source.has_even_sizes:
                 outage.scope = await brakes.with_user(decision.scope, _FIND_USER_SECONDS)
             # Skip a user who has had a brake already: it has not stopped the flood.
-            tried_scopes = *brakes.scopes(BrakeState.WITHDRAWN), *brakes.scopes(BrakeState.IN_FORCE)
+            tried_scopes = (
+                *brakes.scopes_in_state(BrakeState.WITHDRAWN),
+                *brakes.scopes_in_state(BrakeState.IN_FORCE),
+            )
             users = (
                 {outage.scope.user} - {each.user for each in tried_scopes} if outage.scope else ()
             )
@@ -166,7 +169,7 @@ class LateBraking:
         if decision.action is not BrakeAction.SET or decision.scope is None:
             raise _NoLateBrake(decision.reason)
         outage.scope = decision.scope
-        await brakes.check(outage.scope)
+        await brakes.check_admission(outage.scope)
         metrics = await cluster.metrics(member_id, timeout=_ANSWER_SECONDS)
         # NOSPACE may be disarmed up to this share of the quota, if the flood is braked at once.
         limit = disarm_limit(size, metrics, quota, self._deps.clock.now().timestamp())
@@ -185,6 +188,8 @@ class LateBraking:
 async def _set_brake(brakes: AutomaticBrakes, scope: BrakeScope) -> BrakeOutcome:
     """Set the brake, and return what became of it."""
     try:
-        return BrakeOutcome(is_in_force=True, message=await brakes.set(scope, after_rescue=True))
+        return BrakeOutcome(
+            is_in_force=True, message=await brakes.set_brake(scope, after_rescue=True)
+        )
     except KubeError as error:
         return not_braked(f"{error}.")

@@ -31,13 +31,13 @@ from etcdmaint.diagnosis.measuring.latest_writer import latest_writer
 from etcdmaint.errors import AuthenticationFailed, InvalidInput, TLSFailed
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.handlers.compaction.interval import interval_of
+from etcdmaint.handlers.compaction.interval import parse_interval_seconds
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.protection.incidents import IncidentWriter
 from etcdmaint.handlers.protection.late_braking import LateBraking
 from etcdmaint.handlers.protection.rescue_environment import RescueEnvironment
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.kube.targets.cozystack import memory_size_annotation, pause_message
@@ -60,29 +60,29 @@ _UNPROVEN = Condition(None, "Starting", "Quota protection has yet to sample the 
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class ProtectedCluster(Tracked):
+class ProtectedCluster(TrackedObject):
     """Holds the protection of one EtcdConnection or EtcdCluster."""
 
     etcd: EtcdMonitor
     protector: Protector
-    incidents: IncidentWriter
+    incident_writer: IncidentWriter
     stop: asyncio.Event
     """Set to end the protection. A rescue first waits for the member that is being defragmented."""
-    allowed: AllowedActions | None = None
+    allowed_protection: AllowedActions | None = None
     """What the object allows, as of the last version that was parsed."""
-    parsed: bool = False
-    """False if the object may have changed since `allowed` was parsed."""
+    is_spec_parsed: bool = False
+    """False if the object may have changed since `allowed_protection` was parsed."""
     condition: Condition | None = None
     """The condition Protected after the last step, or None if the object asks for no protection."""
     condition_generation: int = 0
     """The generation of the spec that `condition` is about."""
-    off: bool = False
+    is_protection_off: bool = False
     """Whether it is known to ask for no protection."""
     reread_at: float = -math.inf
     """The earliest time at which a failure may have the object or the member list read again."""
     size_unknown_since: float = math.inf
     """Since when the reason of the protector's condition is an unknown size."""
-    burst_at: float = -math.inf
+    last_burst_at: float = -math.inf
     """When only early compaction last kept etcd from filling up."""
 
     @property
@@ -91,7 +91,7 @@ class ProtectedCluster(Tracked):
         return AlarmKind.NOSPACE in self.protector.sampler.alarms
 
     @property
-    def proven(self) -> Condition | None:
+    def reportable_condition(self) -> Condition | None:
         """The condition Protected as it can be reported now.
 
         A stored True is not repeated blindly. It becomes Unknown after a failed reconcile or an edit of the
@@ -112,25 +112,25 @@ class ProtectedCluster(Tracked):
 class ProtectionController(Controller[ProtectedCluster]):
     """Protects the etcds of all objects of one kind.
 
-    `on_condition` is called with an object's UID when its condition Protected should be written at once.
+    `on_condition_changed` is called with an object's UID when its condition Protected should be written at once.
 
     The base class calls `track` for a new object, and then `reconcile` in a task for each, again after each
-    pause or on `changed.set()`. It calls `stop` when the object is gone, and `release` when the task ends. Its
+    pause or on `reconcile_requested.set()`. It calls `stop` when the object is gone, and `release` when the task ends. Its
     `_is_wanted` tries to read the object anew, and says whether it still exists and is not paused. With
     `same_spec`, it must not have been edited either.
     """
 
-    polls = True
+    aligns_wakeups = True
 
-    def __init__(self, deps: Dependencies, intervals: ConnectionIntervals) -> None:
+    def __init__(self, deps: ControllerDependencies, intervals: ConnectionIntervals) -> None:
         super().__init__(deps)
         self._intervals = intervals
         self._leaderless = False
         self._installed = False  # the leader's controller logs a kind that is missing
-        self.on_condition: Callable[[str], None] = lambda uid: None
+        self.on_condition_changed: Callable[[str], None] = lambda uid: None
 
     @abstractmethod
-    def asked_for(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
+    def protection_settings(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
         """Return what the object allows, and its compaction interval or 0. Raises InvalidInput."""
 
     def track(self, ref: ObjectRef, obj: Json) -> ProtectedCluster:
@@ -161,13 +161,13 @@ class ProtectionController(Controller[ProtectedCluster]):
         )
         incidents = IncidentWriter(deps, ref)
         return ProtectedCluster(
-            ref, obj, etcd=etcd, protector=protector, incidents=incidents, stop=stop
+            ref, obj, etcd=etcd, protector=protector, incident_writer=incidents, stop=stop
         )
 
     def on_update(self, obj: Json) -> ProtectedCluster:
         """Store a new version of the object, and have the next reconcile parse it."""
         tracked = super().on_update(obj)
-        tracked.parsed = False
+        tracked.is_spec_parsed = False
         return tracked
 
     async def _allows(self, uid: str, *, rescue: bool) -> bool:
@@ -176,27 +176,29 @@ class ProtectionController(Controller[ProtectedCluster]):
         if not await self._is_wanted(uid, same_spec=not rescue):
             return False
         try:
-            spec, _ = self.asked_for(self._tracked[uid].obj)
+            spec, _ = self.protection_settings(self._tracked[uid].obj)
         except InvalidInput:
             return False
         return spec.rescue if rescue else spec.early_compaction
 
-    def stop(self, it: ProtectedCluster) -> None:
+    def stop(self, tracked: ProtectedCluster) -> None:
         """Ask the protection to end. A rescue first waits for the member that is being defragmented."""
-        it.stop.set()
-        it.changed.set()
+        tracked.stop.set()
+        tracked.reconcile_requested.set()
 
-    def is_settled(self, it: ProtectedCluster) -> bool:
+    def needs_no_task(self, tracked: ProtectedCluster) -> bool:
         """Return whether the protection was asked to end, so that its task may end."""
-        return it.stop.is_set()
+        return tracked.stop.is_set()
 
-    def routine_for(self, it: ProtectedCluster) -> ClusterKey | None:
+    def cluster_if_delayable(self, tracked: ProtectedCluster) -> ClusterKey | None:
         """Return the cluster while connecting to it fails. Only those attempts may wait for another's rescue.
 
         They must not wait if etcd has stopped answering during a burst of writes.
         """
-        is_dialling = it.etcd.client is None and it.etcd.error is not None
-        return it.ref.key if is_dialling and not self.holds_burst(it.ref.key) else None
+        is_dialling = tracked.etcd.client is None and tracked.etcd.error is not None
+        return (
+            tracked.ref.key if is_dialling and not self.is_in_write_burst(tracked.ref.key) else None
+        )
 
     async def drain(self, timeout: float) -> bool:
         """Ask every protection to end. Return whether all rescues did within `timeout` seconds."""
@@ -212,14 +214,14 @@ class ProtectionController(Controller[ProtectedCluster]):
         if leaderless != self._leaderless:
             self._leaderless = leaderless
             for tracked in self:
-                tracked.changed.set()
+                tracked.reconcile_requested.set()
 
-    def condition_of(self, uid: str) -> Condition | None:
+    def protected_condition(self, uid: str) -> Condition | None:
         """Return the condition Protected, or None for an object that asks for no protection."""
         tracked = self._tracked.get(uid)
-        return tracked.proven if tracked else None
+        return tracked.reportable_condition if tracked else None
 
-    def protected(self, uid: str) -> ProtectedCluster | None:
+    def active_protection(self, uid: str) -> ProtectedCluster | None:
         """Return the state of an object that asks for protection, unless it is paused."""
         tracked = self._tracked.get(uid)
         return (
@@ -228,48 +230,50 @@ class ProtectionController(Controller[ProtectedCluster]):
             else None
         )
 
-    def holds_burst(self, key: ClusterKey) -> bool:
+    def is_in_write_burst(self, key: ClusterKey) -> bool:
         """Return whether early compaction has absorbed a burst of writes to a cluster in the last minute."""
         if (tracked := self.find(key)) is None:
             return False
         return (
             _is_in_burst(tracked)
-            or self._deps.clock.monotonic() - tracked.burst_at < _PAUSE_OF_BURST
+            or self._deps.clock.monotonic() - tracked.last_burst_at < _PAUSE_OF_BURST
         )
 
-    async def reconcile(self, it: ProtectedCluster) -> float | None:
+    async def reconcile(self, tracked: ProtectedCluster) -> float | None:
         """Take one step of the protection (`_step`), record its incidents, and return the next pause."""
         try:
-            if not it.parsed:
-                it.allowed = None
-                it.parsed = True
-            allowed = it.allowed = it.allowed or _protection(*self.asked_for(it.obj))
+            if not tracked.is_spec_parsed:
+                tracked.allowed_protection = None
+                tracked.is_spec_parsed = True
+            allowed = tracked.allowed_protection = tracked.allowed_protection or _protection(
+                *self.protection_settings(tracked.obj)
+            )
         except InvalidInput as error:
             invalid = Condition(False, NotProtected.INVALID, f"Not protected: {error}")
-            if it.condition != invalid:
+            if tracked.condition != invalid:
                 self._deps.events.post(
-                    it.ref, EventSeverity.WARNING, invalid.reason, invalid.message
+                    tracked.ref, EventSeverity.WARNING, invalid.reason, invalid.message
                 )
-            self._set_condition(it, invalid)
-            await self.release(it)
+            self._set_condition(tracked, invalid)
+            await self.release(tracked)
             return None
         # An empty `AllowedActions` allows neither early compaction nor a rescue.
         is_protected = allowed != AllowedActions()
-        it.off = not is_protected
+        tracked.is_protection_off = not is_protected
         is_sampled = is_protected or (self._leaderless and self.resource is ETCD_CONNECTIONS)
-        if it.stop.is_set() or it.deleting or not is_sampled:
-            self._set_condition(it, None)
-            await self.release(it)
+        if tracked.stop.is_set() or tracked.is_being_deleted or not is_sampled:
+            self._set_condition(tracked, None)
+            await self.release(tracked)
             return None
-        pause, condition = await self._step(it, allowed)
-        self._set_condition(it, condition if is_protected else None)
-        if _is_in_burst(it):
-            it.burst_at = self._deps.clock.monotonic()
+        pause, condition = await self._step(tracked, allowed)
+        self._set_condition(tracked, condition if is_protected else None)
+        if _is_in_burst(tracked):
+            tracked.last_burst_at = self._deps.clock.monotonic()
         # The pause is 0 only right after a rescue. The next step then writes new tickets: keys that stand in
         # for the lock under NOSPACE, and must exist before it. That must not wait for the Kubernetes API: the
         # writer may fill etcd again within seconds.
         if pause:
-            await it.incidents.write(it.protector.incidents)
+            await tracked.incident_writer.write(tracked.protector.incidents)
         return pause
 
     async def _step(
@@ -281,9 +285,11 @@ class ProtectionController(Controller[ProtectedCluster]):
         """
         etcd = tracked.etcd
         now = self._deps.clock.monotonic()
-        # `own_dial`: for a full etcd, try to connect even if another controller's attempt has just failed.
+        # `redial_after_failure`: for a full etcd, try to connect even if another controller's attempt has just failed.
         cluster = await etcd.open(
-            tracked.generation, urgent=tracked.protector.is_quota_near, own_dial=tracked.was_full
+            tracked.generation,
+            urgent=tracked.protector.is_quota_near,
+            redial_after_failure=tracked.was_full,
         )
         if cluster is None or etcd.target is None:
             assert etcd.error is not None
@@ -307,7 +313,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         )
         if (member_missing or credentials_failed or not answering) and now >= tracked.reread_at:
             tracked.reread_at = now + self._intervals.retry
-            etcd.distrust()  # This has the object, its Secrets and the member list read again.
+            etcd.reread_everything()  # This has the object, its Secrets and the member list read again.
         elif rescue_refused and now >= tracked.reread_at:
             tracked.reread_at = now + self._intervals.retry
             etcd.reread_members()
@@ -327,27 +333,27 @@ class ProtectionController(Controller[ProtectedCluster]):
         tracked.etcd.reread_target(max(_REREAD_SHARE * (now - since), self._intervals.retry))
 
     def _set_condition(self, tracked: ProtectedCluster, condition: Condition | None) -> None:
-        """Store the condition, and call `on_condition` if its reason or the spec has changed."""
+        """Store the condition, and call `on_condition_changed` if its reason or the spec has changed."""
         previous = tracked.condition
         tracked.condition = condition
         edited = condition is not None and tracked.condition_generation != tracked.generation
         tracked.condition_generation = tracked.generation
         if edited or (previous and previous.reason) != (condition and condition.reason):
-            self.on_condition(tracked.ref.uid)
+            self.on_condition_changed(tracked.ref.uid)
 
-    async def release(self, it: ProtectedCluster) -> None:
+    async def release(self, tracked: ProtectedCluster) -> None:
         """Drop the sampled sizes, and close the connection."""
-        it.protector.sampler.sizes.clear()
-        await it.etcd.close()
+        tracked.protector.sampler.sizes.clear()
+        await tracked.etcd.close()
 
     def show_metrics(self) -> None:
         """Set the gauges of each protection, and while no replica leads also those of sizes and alarms."""
         for tracked in self:
-            if (condition := tracked.proven) is not None:
+            if (condition := tracked.reportable_condition) is not None:
                 show_protection(tracked.protector, condition, *tracked.ref.key)
                 show_last_rescue(_incidents(tracked), self._deps.clock.now(), *tracked.ref.key)
-            elif tracked.off:
-                metrics.PROTECTION_ENABLED.show(False, *tracked.ref.key)
+            elif tracked.is_protection_off:
+                metrics.PROTECTION_ENABLED.add_series(False, *tracked.ref.key)
             if self._leaderless and (tracked.protector.sampler.sizes or tracked.etcd.error):
                 show_sizes(tracked.protector.sampler, tracked.etcd.client, *tracked.ref.key)
 
@@ -357,7 +363,7 @@ class ConnectionProtection(ProtectionController):
 
     resource = ETCD_CONNECTIONS
 
-    def asked_for(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
+    def protection_settings(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
         """Read spec.quotaProtection."""
         if not nested_mapping(obj, "spec", "quotaProtection"):
             return QuotaProtectionSpec(), 0.0
@@ -377,15 +383,15 @@ class ClusterProtection(ProtectionController):
         """Also have the target read again if the stated memory has changed, which makes no generation."""
         tracked = self._tracked.get(obj["metadata"]["uid"])
         if tracked and memory_size_annotation(tracked.obj) != memory_size_annotation(obj):
-            tracked.etcd.distrust()
+            tracked.etcd.reread_everything()
         return super().on_update(obj)
 
-    def asked_for(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
+    def protection_settings(self, obj: Json) -> tuple[QuotaProtectionSpec, float]:
         """Read the annotations. A compaction interval that is invalid is reported elsewhere."""
         annotations = nested_mapping(obj, "metadata", "annotations")
         spec = parse_protection_annotation(annotations)
         try:
-            return spec, interval_of(self.resource, obj)
+            return spec, parse_interval_seconds(self.resource, obj)
         except InvalidInput:
             return spec, 0.0
 
@@ -400,7 +406,10 @@ def _incidents(tracked: ProtectedCluster) -> tuple[Incident, ...]:
 
 def _is_in_burst(tracked: ProtectedCluster) -> bool:
     """Return whether early compaction is allowed, and the quota is so near that it is urgent."""
-    return bool(tracked.allowed and tracked.allowed.retention) and tracked.protector.is_quota_near
+    return (
+        bool(tracked.allowed_protection and tracked.allowed_protection.retention)
+        and tracked.protector.is_quota_near
+    )
 
 
 def _protection(spec: QuotaProtectionSpec, interval: float) -> AllowedActions:

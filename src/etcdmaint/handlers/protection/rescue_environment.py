@@ -20,7 +20,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Member
 from etcdmaint.handlers.defrag.environment import member_probes
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.control_plane.probes import Probes
 from etcdmaint.kube.resources import ObjectRef
 
@@ -32,22 +32,22 @@ _SKIP_API_SECONDS = 10.0
 class RescueEnvironment:
     """Implements `defrag.run.Environment` for a rescue.
 
-    `known` returns the endpoints and credentials as last read from the object. `is_wanted` returns whether this
+    `last_target` returns the endpoints and credentials as last read from the object. `is_wanted` returns whether this
     very object still asks for a rescue.
     """
 
     def __init__(
         self,
-        deps: Dependencies,
+        deps: ControllerDependencies,
         ref: ObjectRef,
-        known: Callable[[], Target | None],
+        last_target: Callable[[], Target | None],
         is_wanted: Callable[[], Awaitable[bool]],
     ) -> None:
         self._is_wanted = is_wanted
         self._deps = deps
         self._namespace = ref.namespace
         self._cluster = ClusterRef(name=ref.name, kind=ClusterKind(ref.resource.kind))
-        self._last_target = known
+        self._last_target = last_target
         self._probes: dict[int, Probes] = {}
         self._skip_api_until = -math.inf
 

@@ -27,14 +27,14 @@ _DIALS_AT_ONCE = 32
 class SharedConnection:
     """Holds the client for the object `uid`, and counts its users.
 
-    `address` is everything that it was dialled with. `refreshed_at` is when its member list was last read.
+    `dial_settings` is everything that it was dialled with. `refreshed_at` is when its member list was last read.
     """
 
     uid: str
-    address: object
+    dial_settings: object
     client: ClusterClient
     refreshed_at: float
-    users: int = 0
+    user_count: int = 0
     refreshing: bool = False
 
     async def refresh(self, now: float, interval: float) -> None:
@@ -70,42 +70,44 @@ class ConnectionPool:
     def __init__(self) -> None:
         self._newest: dict[str, SharedConnection] = {}
         self._dials = WeakValueDictionary[str, _Dials]()
-        # 32 for one namespace, and 8 `spare` slots more for all together, so that no namespace takes them all.
-        self._limit = ConcurrencyLimiter(_DIALS_AT_ONCE, spare=_DIALS_AT_ONCE // 4)
+        # 32 for one namespace, and 8 `extra_in_total` slots more for all together, so that no namespace takes them all.
+        self._limit = ConcurrencyLimiter(_DIALS_AT_ONCE, extra_in_total=_DIALS_AT_ONCE // 4)
 
     async def acquire(
         self,
         uid: str,
-        address: object,
+        dial_settings: object,
         dial: Callable[[], Awaitable[ClusterClient]],
         clock: Clock,
         namespace: str,
         *,
-        own_dial: bool = False,
+        redial_after_failure: bool = False,
     ) -> SharedConnection:
         """Return the object's connection to this address, or dial one. Raises what `dial` raises.
 
-        If another user's dial fails while this one waits, that error is raised, unless `own_dial` is set.
+        If another user's dial fails while this one waits, that error is raised, unless `redial_after_failure` is set.
         """
         dials = self._dials.setdefault(uid, _Dials())
         failures_before = dials.failures
         async with dials.lock:
             connection = self._newest.get(uid)
-            if connection is None or connection.address != address:
-                has_just_failed = dials.failures > failures_before and dials.address == address
-                if dials.error and has_just_failed and not own_dial:
+            if connection is None or connection.dial_settings != dial_settings:
+                has_just_failed = (
+                    dials.failures > failures_before and dials.address == dial_settings
+                )
+                if dials.error and has_just_failed and not redial_after_failure:
                     raise dials.error
                 try:
-                    async with self._limit.place(namespace):
+                    async with self._limit.slot(namespace):
                         client = await dial()
                 except EtcdError as error:
                     dials.failures += 1
-                    dials.address = address
+                    dials.address = dial_settings
                     dials.error = error
                     raise
-                connection = SharedConnection(uid, address, client, clock.monotonic())
+                connection = SharedConnection(uid, dial_settings, client, clock.monotonic())
                 self._newest[uid] = connection
-            connection.users += 1
+            connection.user_count += 1
             return connection
 
     def retire(self, connection: SharedConnection) -> None:
@@ -115,7 +117,7 @@ class ConnectionPool:
 
     async def release(self, connection: SharedConnection) -> None:
         """Give the connection back, and close it if this was its last user."""
-        connection.users -= 1
-        if not connection.users:
+        connection.user_count -= 1
+        if not connection.user_count:
             self.retire(connection)
             await connection.client.close()

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from etcdmaint.errors import EtcdmaintError, KubeError
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.client import Conflict
 from etcdmaint.observability import metrics
 
@@ -39,30 +39,30 @@ def _own_failure(error: Exception) -> str:
 class ControllerFailures:
     """Records what one controller currently fails at.
 
-    `installed` is whether the API server serves the kind, or None until that is known.
+    `is_kind_installed` is whether the API server serves the kind, or None until that is known.
     """
 
-    def __init__(self, kind: str, deps: Dependencies) -> None:
+    def __init__(self, kind: str, deps: ControllerDependencies) -> None:
         self.kind = kind
-        self.installed: bool | None = None
+        self.is_kind_installed: bool | None = None
         self._deps = deps
         self._list_reason = ""
         self._objects: dict[str, tuple[str, float]] = {}
 
-    def note_list(self, reason: str = "") -> None:
+    def record_list_result(self, reason: str = "") -> None:
         """Record why the last list has failed, or with "" that it has succeeded."""
         self._list_reason = reason
         if reason:
             metrics.CONTROLLER_ERRORS.labels(self.kind, "list", reason).inc()
 
-    def note_attempt(self, uid: str, error: Exception | None = None) -> None:
+    def record_reconcile_result(self, uid: str, error: Exception | None = None) -> None:
         """Record the error of an object's last reconcile, or with None that there was none."""
         self._objects.pop(uid, None)
         if error is not None and (reason := _own_failure(error)):
             self._objects[uid] = reason, self._deps.clock.monotonic()
             metrics.CONTROLLER_ERRORS.labels(self.kind, "reconcile", reason).inc()
 
-    def present(self) -> Iterable[tuple[str, str, str]]:
+    def current_failures(self) -> Iterable[tuple[str, str, str]]:
         """Yield the operation, the reason and the object's UID of each current failure."""
         if self._list_reason:
             yield "list", self._list_reason, ""
@@ -79,11 +79,13 @@ def export_failures(controllers: Iterable[tuple[ControllerFailures, int]]) -> No
     failures: set[tuple[str, ...]] = set()
     kinds: dict[str, tuple[bool, int]] = {}
     for each, objects in controllers:
-        failures.update((each.kind, *failure) for failure in each.present())
-        if each.installed is not None:
-            kinds[each.kind] = max((each.installed, objects), kinds.get(each.kind, (False, 0)))
+        failures.update((each.kind, *failure) for failure in each.current_failures())
+        if each.is_kind_installed is not None:
+            kinds[each.kind] = max(
+                (each.is_kind_installed, objects), kinds.get(each.kind, (False, 0))
+            )
     for labels, count in Counter(failure[:-1] for failure in failures).items():
-        metrics.CONTROLLER_FAILING.show(count, *labels)
+        metrics.CONTROLLER_FAILING.add_series(count, *labels)
     for kind, (installed, objects) in kinds.items():
-        metrics.KIND_INSTALLED.show(installed, kind)
-        metrics.KIND_OBJECTS.show(objects, kind)
+        metrics.KIND_INSTALLED.add_series(installed, kind)
+        metrics.KIND_OBJECTS.add_series(objects, kind)

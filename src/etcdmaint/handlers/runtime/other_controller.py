@@ -19,12 +19,12 @@ OTHER_CONTROLLER = "OtherController"
 """The reason in Events and metrics."""
 
 
-def status_writer(obj: Json) -> str:
+def other_status_writer(obj: Json) -> str:
     """Return another field manager that has written the status, or "" if managedFields show none."""
     return next((str(entry.get("manager") or "unknown") for entry in _other_entries(obj)), "")
 
 
-def status_written(obj: Json) -> datetime | None:
+def other_status_written_at(obj: Json) -> datetime | None:
     """Return when another field manager last changed the status, or None if that is not known."""
     return max(filter(None, (read_time(e.get("time")) for e in _other_entries(obj))), default=None)
 

@@ -17,7 +17,7 @@ from typing import Final
 from etcdmaint.api.objects import ClusterKey
 from etcdmaint.clock import Clock
 
-LONGEST_WAIT: Final = 60.0
+MAX_DELAY_SECONDS: Final = 60.0
 """Seconds after which a job runs in any case."""
 # A process that has used its CPU quota stands still for up to 0.1 s. With spare CPU, a beat is 1 ms late.
 _LATE_SECONDS: Final = 0.02
@@ -26,7 +26,7 @@ _LATE_BEATS: Final = 3
 _BEATS: Final = 10
 
 
-class Precedence:
+class RescuePriority:
     """Decides whether routine work has to wait, as of the last heartbeat. The operator sets both callbacks."""
 
     def __init__(self) -> None:
@@ -51,15 +51,15 @@ class Precedence:
 class RoutineJob:
     """Limits the delay of one piece of routine work, such as a measurement or the start of a run."""
 
-    def __init__(self, precedence: Precedence, clock: Clock) -> None:
+    def __init__(self, precedence: RescuePriority, clock: Clock) -> None:
         self._precedence = precedence
         self._clock = clock
         self._runs_at = math.inf
 
-    def delay(self, cluster: ClusterKey) -> float:
+    def remaining_delay_seconds(self, cluster: ClusterKey) -> float:
         """Return how many more seconds the job may have to wait, or 0 if it may run now."""
         if not self._precedence.should_delay(cluster):
             return 0.0
         now = self._clock.monotonic()
-        self._runs_at = min(self._runs_at, now + LONGEST_WAIT)
+        self._runs_at = min(self._runs_at, now + MAX_DELAY_SECONDS)
         return max(0.0, self._runs_at - now)

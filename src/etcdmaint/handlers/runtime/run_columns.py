@@ -14,7 +14,7 @@ _NOT_WITHHELD = frozenset({"BelowThreshold", "Learner", "NotSelected", WOULD_DEF
 """The reasons of skips that are not for safety."""
 
 
-def blocked_of(state: RunState) -> str:
+def blocked_column(state: RunState) -> str:
     """Return how long the members were blocked in all. `>` marks a lower bound."""
     seconds = state.blocked_seconds
     text = rough_duration(max(seconds, 0.01) if seconds else 0)
@@ -23,7 +23,7 @@ def blocked_of(state: RunState) -> str:
     return f">{text}" if seconds else "unknown"
 
 
-def summary_of(state: RunState, *, is_dry: bool) -> str:
+def summary_column(state: RunState, *, is_dry: bool) -> str:
     """Return in a few words what the run does, waits for, or has done."""
     if state.phase is RunPhase.COMPLETE:
         text = "; ".join(_results(state, is_dry=is_dry))

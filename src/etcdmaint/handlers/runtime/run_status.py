@@ -1,10 +1,10 @@
 """Converts between the status of an EtcdDefrag and `RunState`, the state that a defragmentation run works with.
 
-`read_state` lets a new process resume a run, and `write_state` builds the status that
+`read_run_state` lets a new process resume a run, and `status_from_state` builds the status that
 `handlers/defrag/environment.py` writes. Nothing here sends a request. The older CRD of Cozystack's
 etcd-operator prunes some of our fields, so a run must be resumable from the fields that both CRDs have.
 
-Where the status has only a sentence, `read_state` recovers the facts from it, so the run itself reads no text.
+Where the status has only a sentence, `read_run_state` recovers the facts from it, so the run itself reads no text.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from etcdmaint.api.metadata import asks_for_dry_run, generation_of
 from etcdmaint.api.objects import nested_mapping
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import MemberRow, RunState, plan_of
-from etcdmaint.handlers.runtime.run_columns import blocked_of, summary_of
+from etcdmaint.handlers.runtime.run_columns import blocked_column, summary_column
 from etcdmaint.handlers.runtime.stored_notes import read_note
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_bytes
@@ -32,7 +32,7 @@ def phase_of(obj: Mapping[str, Any]) -> RunPhase:
     return next((each for each in RunPhase if each == phase), RunPhase.NEW)
 
 
-def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = None) -> RunState:
+def read_run_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = None) -> RunState:
     """Return the run's state as the status records it. This never raises.
 
     The older CRD has no field for a member's ID, so `member_ids` gives the IDs by name. A name that is missing
@@ -60,9 +60,9 @@ def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = No
     )
 
 
-def member_at_stake(obj: Mapping[str, Any]) -> bool:
+def may_have_member_in_flight(obj: Mapping[str, Any]) -> bool:
     """Return whether this run is unfinished, and a member may be defragmenting for it. This never raises."""
-    state = read_state(obj)
+    state = read_run_state(obj)
     return not state.phase.is_terminal and state.in_flight is not None
 
 
@@ -71,7 +71,7 @@ def rows_lack_ids(obj: Mapping[str, Any]) -> bool:
     return any(row.member_id is None for row in EtcdDefragStatus.from_object(obj).members)
 
 
-def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
+def status_from_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
     """Return the object's new status for this state of its run. The caller writes it."""
     before = EtcdDefragStatus.from_object(obj)
     is_dry = _is_dry(obj, state)
@@ -86,8 +86,8 @@ def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
         reclaimed=format_bytes(state.reclaimed_bytes) if state.rows else None,
         plan=plan_of(state) if state.dry_run else None,
         blocked_seconds=state.blocked_seconds if state.rows else None,
-        blocked=blocked_of(state) if state.rows else None,
-        summary=summary_of(state, is_dry=is_dry),
+        blocked=blocked_column(state) if state.rows else None,
+        summary=summary_column(state, is_dry=is_dry),
         members=tuple(_write_row(row) for row in state.rows),
         conditions=tuple(
             set_conditions(before.conditions, _conditions(state), generation_of(obj), now)
@@ -106,7 +106,7 @@ def _conditions(state: RunState) -> dict[DefragCondition, Condition]:
     """Return the conditions for a state: Progressing and Ready, and at the end those of the result."""
     reason = state.reason or state.phase.value or "Accepted"
     is_finished = state.phase.is_terminal
-    # Each note gets a line of its own, so that `read_state` can read it back. A final message has them all.
+    # Each note gets a line of its own, so that `read_run_state` can read it back. A final message has them all.
     message = (
         state.message
         if is_finished

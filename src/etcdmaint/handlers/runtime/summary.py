@@ -4,7 +4,7 @@ Helm and Flux wait for an object with the library kstatus. It reads observedGene
 Reconciling and Stalled, and then Ready. Those tools give up as soon as an object is Stalled. So a fault that
 the next applied object can fix, such as a missing Secret or cluster, counts only as in progress.
 
-`Controller.write_status` passes each status through `with_summary`.
+`Controller.write_status` passes each status through `with_kstatus_summary`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from etcdmaint.rollout.reconcile.report import REASONS_NEEDING_A_PERSON
 
 RECONCILING: Final = "Reconciling"
 STALLED: Final = "Stalled"
-SUMMARIES: Final = (RECONCILING, STALLED)
+KSTATUS_CONDITIONS: Final = (RECONCILING, STALLED)
 """The conditions that this module adds. Each is present only while it is True."""
 
 _REFUSED: Final = (InvalidInput.reason, NamespaceNotAllowed.reason)
@@ -63,7 +63,7 @@ def has_status(obj: Json) -> bool:
     )
 
 
-def with_summary(resource: Resource, obj: Json, status: Json, now: datetime) -> Json:
+def with_kstatus_summary(resource: Resource, obj: Json, status: Json, now: datetime) -> Json:
     """Return `status` with observedGeneration, the summary conditions and the columns that follow from it.
 
     A status without the condition Ready is returned as it is. This is not for an EtcdDefrag.
@@ -71,7 +71,7 @@ def with_summary(resource: Resource, obj: Json, status: Json, now: datetime) -> 
     by_type = {
         each.get("type"): each
         for each in status.get("conditions", ())
-        if each.get("type") not in SUMMARIES
+        if each.get("type") not in KSTATUS_CONDITIONS
     }
     if (ready := by_type.get("Ready")) is None:
         return status

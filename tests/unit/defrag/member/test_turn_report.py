@@ -9,7 +9,7 @@ from etcdmaint.defrag.member.control_plane import ControlPlaneFinder
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.handlers.runtime.run_status import read_state, write_state
+from etcdmaint.handlers.runtime.run_status import read_run_state, status_from_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from tests.unit.compression import objects
 from tests.unit.defrag.pretended import Died, Fault, PretendedClient, Process, World, timeless
@@ -96,8 +96,8 @@ def test_a_successor_ends_the_forecast_and_tells_only_what_it_has_seen(takes, ti
         assert any("about" in note for note in world.state.note_texts)
         successor = Process(world, "2", liveness=STACKED)
         await successor.sleep(15)
-        stored = {"status": write_state({"metadata": {}}, world.state, successor.now())}
-        return (await successor.sweep().run(read_state(stored))).state
+        stored = {"status": status_from_state({"metadata": {}}, world.state, successor.now())}
+        return (await successor.sweep().run(read_run_state(stored))).state
 
     state = timeless(scene())
     assert (state.defragmented, "about" in state.message) == (2, False)

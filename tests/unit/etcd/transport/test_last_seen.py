@@ -12,7 +12,7 @@ from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster
 from etcdmaint.etcd.transport.last_seen import LastSeenMembers, addresses_of
 from etcdmaint.etcd.types import Member, MemberList
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.unit.clock import START
@@ -138,7 +138,9 @@ async def test_a_new_process_remembers_the_members_until_the_endpoints_change(ob
     assert (seen.members, seen.outdated_seeds) == (
         ({(2, Endpoint("b"))}, {Endpoint("a")}) if remembered else (set(), set())
     )
-    status = wanted_status(obj, unreachable(MemberUnreachable("away")), START, force=False)
+    status = status_if_worth_writing(
+        obj, unreachable(MemberUnreachable("away")), START, force=False
+    )
     assert status["observedEndpoints"] == obj["spec"]["endpoints"]
     kinds = {each["type"] for each in status["conditions"]}
     assert bool(status["members"]) == ("EndpointsOutdated" in kinds) == remembered
@@ -150,7 +152,7 @@ def test_an_address_that_another_etcd_has_taken_is_not_remembered_as_a_members()
     ]
     found = unreachable(ClusterNotHealthy("MixedClusters", "another etcd is at a"))
     found.outdated_endpoints = (str(Endpoint("a")),)
-    status = wanted_status(
+    status = status_if_worth_writing(
         connection(observedEndpoints=["a"], members=rows), found, START, force=False
     )
     assert [each["endpoint"] for each in status["members"]] == ["http://b:2379"]

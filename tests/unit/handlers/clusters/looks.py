@@ -10,7 +10,7 @@ from typing import Any
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, Member, MemberStatus
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.health.measurement import Measurement, measurement_of
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.survey import Survey
@@ -81,4 +81,4 @@ def look(
 
 def obj(measurement: Measurement, now: datetime = NOW) -> dict[str, Any]:
     bare = {"metadata": {"name": "etcd", "generation": 1}}
-    return {**bare, "status": wanted_status(bare, measurement, now, force=False)}
+    return {**bare, "status": status_if_worth_writing(bare, measurement, now, force=False)}

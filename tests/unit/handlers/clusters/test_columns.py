@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import CredentialsUnavailable, MemberUnreachable
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from tests.unit.handlers.clusters.looks import MIB, NOW, look, obj, status
 
@@ -31,7 +31,7 @@ def test_the_size_is_that_of_the_member_that_is_nearest_to_its_quota(found, size
 
 
 def test_a_remembered_size_is_not_shown_as_the_present_one():
-    written = wanted_status(
+    written = status_if_worth_writing(
         obj(look()), unreachable(CredentialsUnavailable("no Secret")), NOW, force=False
     )
     assert written["members"]
@@ -87,7 +87,9 @@ def test_the_columns_cause_no_write_even_if_an_older_crd_prunes_them(pruned):
     stored, written = {"metadata": {"name": "etcd", "generation": 1}}, []
     for step in range(12):
         found = look(db_size=(100 + step) * MIB)
-        if new := wanted_status(stored, found, NOW + timedelta(seconds=30 * step), force=False):
+        if new := status_if_worth_writing(
+            stored, found, NOW + timedelta(seconds=30 * step), force=False
+        ):
             stored["status"] = {name: value for name, value in new.items() if name not in pruned}
             written.append(new["size"])
     assert written == ["100Mi", "105Mi", "111Mi"]

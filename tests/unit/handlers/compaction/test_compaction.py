@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.errors import MemberUnreachable, NoLeader, PermissionDenied, SpaceExceeded
-from etcdmaint.handlers.compaction.compactors import condition_of
+from etcdmaint.handlers.compaction.compactors import compacting_condition
 from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.etcds import COMPACT, working
 
@@ -52,9 +52,9 @@ async def test_an_etcdcluster_asks_by_its_annotation() -> None:
         assert world.reasons == ["InvalidCompactionInterval"] * 6
         assert all(COMPACT in message for _, message in world.events)
         (cluster,) = world.clusters
-        assert cluster.fault
+        assert cluster.compaction_interval_error
         await world.annotate("10m")
-        assert not cluster.fault
+        assert not cluster.compaction_interval_error
         assert len(list(world.compactors)) == 1
         assert world.api.writes == []
 
@@ -142,6 +142,6 @@ def test_the_condition_says_how_it_stands(
 ) -> None:
     clock = FakeClock(stepped=True)
     progress = Progress(clock, 60.0, **{"advanced_at": clock.now(), **known})
-    condition = condition_of(progress, "maint")
+    condition = compacting_condition(progress, "maint")
     assert (condition.status, condition.reason) == (status, reason)
     assert told in condition.message

@@ -50,7 +50,7 @@ class Operator:
 
 def is_stalled(world):
     (it,) = world.connections
-    return it.compaction.stalled
+    return it.compaction.is_stalled
 
 
 @either

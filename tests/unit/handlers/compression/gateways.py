@@ -25,6 +25,6 @@ class Policies(dict[int, tuple[str, ...]]):
         self[cluster.cluster_id] = spec.gateway.compress
         return Condition(True, "Converged", "they do"), GatewaysStatus(policy_revision=7)
 
-    async def keep(self, cluster: Any) -> None:
+    async def maintain_orphan_policy(self, cluster: Any) -> None:
         if not self.get(cluster.cluster_id):
             self.pop(cluster.cluster_id, None)

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 from etcdmaint.api.compression import MigrationStatus
 from etcdmaint.api.names import Resource
-from etcdmaint.handlers.compression.rollout import RolloutCache
+from etcdmaint.handlers.compression.rollout import RolloutExecutor
 from etcdmaint.rollout.migration import by_api as migrations
 from etcdmaint.rollout.migration.by_api import MIGRATIONS
 from etcdmaint.rollout.reconcile.observation import migration_child_name
@@ -46,7 +46,7 @@ class Scene(MigrationsApi):
             Mock(api=self, clock=self.clock, leadership=Mock(unsafe=True)),
         )
         self.cache, self.seen = (
-            RolloutCache(self.deps, 600),
+            RolloutExecutor(self.deps, 600),
             replace(APPLIED, may_create_migrations=True),
         )
 

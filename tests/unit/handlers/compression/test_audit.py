@@ -22,7 +22,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.handlers.compression.audit import count_stored, summarize
+from etcdmaint.handlers.compression.audit import run_audit, summarize_audit
 from etcdmaint.rollout.reconcile.report import audited_condition, damaged_condition
 from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.object_reader import ObjectReader
@@ -51,7 +51,9 @@ def counted(
         for key, value in sorted(values.items())
     )
     progress = ScanProgress(revisions=list(revisions), keys=len(values), finished=finished)
-    return summarize(statistics, progress, 0xAB, NOON, NOON + timedelta(seconds=5), FILE.policy)
+    return summarize_audit(
+        statistics, progress, 0xAB, NOON, NOON + timedelta(seconds=5), FILE.policy
+    )
 
 
 def of(kind: str, number: int, value: bytes = BARE, first: int = 0) -> dict[str, bytes]:
@@ -138,7 +140,7 @@ def test_a_prefix_that_is_too_long_does_not_make_names_into_resources() -> None:
             for name in (b"hunter2", b"my.hunter2")
         )
         progress = ScanProgress(revisions=[7], keys=2, finished=True)
-        audit = summarize(statistics, progress, 0xAB, NOON, NOON, None)
+        audit = summarize_audit(statistics, progress, 0xAB, NOON, NOON, None)
         assert "hunter2" not in json.dumps(audit.to_wire())
         assert sum(each.values for each in audit.resources) == 2
 
@@ -274,7 +276,7 @@ async def test_reversible_counts_the_pages_of_the_uncompressed_values(in_use, re
         etcd.write(b"/registry/pods/ns/%d" % number, encode(b'{"a":"%s"}' % (b"x" * 2100)))
     etcd.fill(in_use)
     deps = SimpleNamespace(dial=AsyncMock(return_value=etcd), clock=SystemClock())
-    audit = await count_stored(
+    audit = await run_audit(
         deps, Target(seeds=()), bytes_per_second=1 << 30, timeout=5, policy=None, gateways=False
     )
     assert audit.reversible is reversible

@@ -104,7 +104,9 @@ async def test_reversible_counts_the_pages_of_the_uncompressed_values(in_use, is
     await cluster.frames._update_markers(
         state, cluster.etcd, await read_keys(cluster.etcd, "/registry")
     )
-    condition = await frames._reversible(cluster.etcd, Target(seeds=()), state.growth)
+    condition = await frames._reversible(
+        cluster.etcd, Target(seeds=()), state.uncompressed_growth_bytes
+    )
     assert condition.status is is_reversible
 
 
@@ -114,7 +116,7 @@ async def test_the_policy_stays_while_any_object_may_have_written_it(
     monkeypatch, with_gateway, is_watched
 ):
     cluster = Cluster()
-    monkeypatch.setattr(CompressionController, "listed", True)
+    monkeypatch.setattr(CompressionController, "has_listed_all", True)
     for name in "ab":
         spec = {"gateway": {}} if name == with_gateway else {}
         obj = {"metadata": {"name": name, "generation": 1}, "spec": spec}

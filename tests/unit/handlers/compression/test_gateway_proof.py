@@ -120,7 +120,7 @@ async def test_only_its_own_cluster_replaces_or_removes_a_policy(scene, owner):
     scene.etcd.write(POLICY, stored)
     assert await scene.compresses(PROVEN) is (owner == "ours")
     assert (scene.condition.reason == "PolicyOwned") is (owner == "theirs")
-    await scene.publisher.withdraw(scene.etcd)
+    await scene.publisher.remove_policy(scene.etcd)
     assert scene.etcd.value(POLICY) == (None if owner == "ours" else stored)
 
 

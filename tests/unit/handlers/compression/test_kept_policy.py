@@ -12,7 +12,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import frames, gateway
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
-from etcdmaint.handlers.compression.room_to_stop import RoomToStop
+from etcdmaint.handlers.compression.room_to_stop import UncompressedFitCheck
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.kube.api_servers.known_servers import KnownApiServers
 from etcdmaint.kube.resources import NAMESPACES
@@ -47,7 +47,7 @@ class Gateways(Scene):
         compress(self.etcd, "configmaps")
         known = KnownApiServers(("a:6443", "b:6443"), ("a", "b"), (), ())
         monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
-        monkeypatch.setattr(CompressionController, "listed", True)
+        monkeypatch.setattr(CompressionController, "has_listed_all", True)
         monkeypatch.setattr(routes, "known_servers", AsyncMock(return_value=known))
         monkeypatch.setattr(routes, "read_kubeadm_settings", AsyncMock(return_value=None))
         monkeypatch.setattr(routes, "check_routes", AsyncMock(return_value=PROVEN))
@@ -72,9 +72,11 @@ class Gateways(Scene):
 
     async def converge(self, spec, room=None):
         publisher = gateway.GatewayPublisher(self, self.deps.clock, "/registry", 600)
-        why_go_on = partial((room or RoomToStop(self.deps, 5)).obstacle, None)
+        why_go_on = partial((room or UncompressedFitCheck(self.deps, 5)).obstacle, None)
         spec = StorageCompressionSpec.model_validate(spec)
-        return (await publisher.converge(self.etcd, spec, why_go_on=why_go_on, edited=False))[0]
+        return (
+            await publisher.converge(self.etcd, spec, find_obstacle_to_stop=why_go_on, edited=False)
+        )[0]
 
 
 @pytest.fixture
@@ -187,7 +189,7 @@ async def test_a_bypass_pauses_a_resource_that_has_no_room(scene):
 
 
 async def test_an_earlier_count_never_lets_gateways_stop(scene):
-    room = RoomToStop(scene.deps, 5)
+    room = UncompressedFitCheck(scene.deps, 5)
     assert (await scene.converge({"gateway": {}}, room)).reason != "NoRoom"
     compress(scene.etcd, "configmaps")
     for number in range(100):

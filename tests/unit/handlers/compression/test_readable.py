@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.handlers.compression import controller, readable
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.rollout.servers.fleet import LoadedPolicy, ObservedApiServer
 from etcdmaint.storage.frames.gateway_keys import read_keys
@@ -35,7 +35,7 @@ def etcd():
 async def world(monkeypatch, etcd):
     world, policies = World(monkeypatch), Policies()
     policies.checked_routes = {}
-    monkeypatch.setattr(Dependencies, "dial", AsyncMock(return_value=etcd))
+    monkeypatch.setattr(ControllerDependencies, "dial", AsyncMock(return_value=etcd))
     monkeypatch.setattr(controller, "read_keys", read_keys)
     monkeypatch.setattr(controller, "GatewayPublisher", lambda *_: policies)
     monkeypatch.setattr(readable, "probe_routes", AsyncMock(return_value={"configmaps": DIRECT}))

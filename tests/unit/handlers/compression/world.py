@@ -18,7 +18,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compression import controller as compression
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.client import Conflict
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from etcdmaint.kube.targets.resolver import ClusterResolver
@@ -104,8 +104,8 @@ class World:
         # The virtual clock does not wait for a thread.
         monkeypatch.setattr(asyncio, "to_thread", _at_once)
         monkeypatch.setattr(compression, "why_not_proven_own_etcd", self._unproven)
-        monkeypatch.setattr(compression, "count_stored", self._count)
-        monkeypatch.setattr(Dependencies, "dial", self._dial)
+        monkeypatch.setattr(compression, "run_audit", self._count)
+        monkeypatch.setattr(ControllerDependencies, "dial", self._dial)
         monkeypatch.setattr(compression_fleet, "read_api_servers", self._fleet)
         monkeypatch.setattr(compression_fleet, "read_gateway_records", self._no_gateways)
         monkeypatch.setattr(compression, "read_keys", self._keys)
@@ -113,13 +113,13 @@ class World:
         self.other_servers: list[ObservedApiServer] = []
         surroundings: Any = self
         self.controller = CompressionController(
-            Dependencies(
+            ControllerDependencies(
                 api=surroundings.api,
                 clusters=surroundings,
                 events=surroundings,
                 leadership=FakeLeadership(),
                 clock=self.clock,
-                authority=surroundings,
+                coexistence=surroundings,
                 resolver=ClusterResolver(self.api, self.clock),
             ),
             CompressionIntervals(interval=10.0),
@@ -169,7 +169,7 @@ class World:
         return self.unproven
 
     async def _count(
-        self, _: Dependencies, __: Target, *, bytes_per_second: int, **___: Any
+        self, _: ControllerDependencies, __: Target, *, bytes_per_second: int, **___: Any
     ) -> Any:
         self.begun.append(bytes_per_second)
         try:

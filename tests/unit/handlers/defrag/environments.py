@@ -11,7 +11,7 @@ import yaml
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.handlers.defrag.environment import DefragEnvironment
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.resources import EVENTS, ObjectRef
 from etcdmaint.kube.targets.clusters import TargetFinder
@@ -53,12 +53,12 @@ def document(additions: bool) -> dict[str, Any]:
     return {"components": {"schemas": {"other": {}, **schemas}}}
 
 
-def deps(api: Api, **changes: Any) -> Dependencies:
-    return Dependencies(
+def deps(api: Api, **changes: Any) -> ControllerDependencies:
+    return ControllerDependencies(
         **{
             "api": api,
             "clusters": TargetFinder(api, AddressMap()),
-            "authority": authority_of(api, api.clock),
+            "coexistence": authority_of(api, api.clock),
             "events": EventSink(api, api.clock, instance="pod-0"),
             "leadership": FakeLeadership(),
             "clock": api.clock,

@@ -25,7 +25,9 @@ from tests.unit.handlers.policies import CLUSTER, World
 async def waiting_run(api, kind):
     resolver, obj = discovering(api, SERVED[kind]), asked("EtcdCluster")
     assert await resolver.resolve(obj) == ("ns", "etcd", kind)
-    return replace(environment(api, obj, resolver=resolver), resolved=resolver.reference(obj))
+    return replace(
+        environment(api, obj, resolver=resolver), resolved_cluster_ref=resolver.reference(obj)
+    )
 
 
 @pytest.mark.parametrize("answer", [Unavailable("away"), Forbidden("no"), NotFound("starts"), []])
@@ -56,11 +58,11 @@ async def test_a_waiting_run_heeds_the_connection_until_etcd_clusters_are_instal
     run = await waiting_run(api, "EtcdConnection")
     assert "EtcdConnection" in (await run.look()).pause_message
     authority = authority_of(api, api.clock, resolver=run.deps.resolver)
-    assert not authority.yields(asked("EtcdCluster"), "manager")
+    assert not authority.deferral_to_writer(asked("EtcdCluster"), "manager")
     discovering(api, SERVED["EtcdCluster"])
     with pytest.raises(StopRequested):
         await run.look()
-    assert authority.yields(asked("EtcdCluster"), "manager")
+    assert authority.deferral_to_writer(asked("EtcdCluster"), "manager")
 
 
 async def test_a_policy_makes_runs_for_the_connection_until_etcd_clusters_are_installed():
@@ -69,12 +71,12 @@ async def test_a_policy_makes_runs_for_the_connection_until_etcd_clusters_are_in
     world.policies = PolicyController(deps, world.defrags)
     world.put(clusterRef={"name": "etcd"}, when={})
     async with world.running():
-        assert world.policies.watches(CLUSTER)
+        assert world.policies.needs_measurements(CLUSTER)
         await world.clock.advance(3700)
         await world.finish(world.api.created[0])
         discovering(world.api, SERVED["EtcdCluster"])
         await world.clock.advance(3600)
-        assert not world.policies.watches(CLUSTER)
+        assert not world.policies.needs_measurements(CLUSTER)
     (run,) = world.api.created
     assert run["spec"]["clusterRef"] == {"name": "etcd", "kind": "EtcdConnection"}
     assert world.events == ["StampedRun", "ClusterNotFound"]

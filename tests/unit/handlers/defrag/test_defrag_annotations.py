@@ -12,8 +12,8 @@ from etcdmaint.defrag.runner import Runner
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.handlers.defrag import controller as handler
 from etcdmaint.handlers.defrag.environment import DefragEnvironment
-from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.handlers.runtime.run_status import read_state
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
+from etcdmaint.handlers.runtime.run_status import read_run_state
 from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.unit.defrag.interference import Scene
 from tests.unit.defrag.pretended import timeless
@@ -41,21 +41,21 @@ class Operator(Scene):
 
     @property
     def state(self):
-        return read_state(self.stored(ETCD_DEFRAGS))
+        return read_run_state(self.stored(ETCD_DEFRAGS))
 
     def annotate(self, resource, name):
         self.stored(resource)["metadata"]["annotations"] = {name: "true"}
 
     def reconcile(self):
         authority = authority_of(self.api, self)
-        authority.check = AsyncMock()  # it reads the installed CRDs
-        deps = Dependencies(
+        authority.check_run = AsyncMock()  # it reads the installed CRDs
+        deps = ControllerDependencies(
             api=self.api,
             clusters=TargetFinder(self.api, AddressMap()),
             events=Mock(),
             leadership=self,
             clock=self,
-            authority=authority,
+            coexistence=authority,
         )
 
         async def main():

@@ -118,7 +118,7 @@ async def test_a_run_from_an_older_crd_stays_where_it_is_also_under_a_newer_one(
     with pytest.raises(ClusterNotReady, match="create it again"):
         await around.look()
     authority = authority_of(api, api.clock, accept_older_crd=True)
-    accepting = environment(api, obj, authority=authority)
+    accepting = environment(api, obj, coexistence=authority)
     assert (await accepting.look()).seeds
 
 
@@ -218,13 +218,13 @@ async def test_a_fresh_lease_makes_a_new_run_for_an_etcdcluster_wait_a_minute(
     authority, obj = authority_of(api, api.clock), asked("EtcdCluster")
     api.age_seconds = lambda _: 20.0
     for _ in range(100):
-        deferral = await authority.defer_run(obj, "")
-        assert (deferral and deferral.seconds) == (40 if fresh else None)
+        deferral = await authority.run_deferral(obj, "")
+        assert (deferral and deferral.max_seconds) == (40 if fresh else None)
     assert api.lists.count(LEASES.plural) == 1
-    assert await authority.defer_run(asked("EtcdConnection"), "") is None
-    assert await authority_of(api, api.clock, take_over=True).defer_run(obj, "") is None
+    assert await authority.run_deferral(asked("EtcdConnection"), "") is None
+    assert await authority_of(api, api.clock, take_over=True).run_deferral(obj, "") is None
     api.age_seconds = lambda _: 60.0
-    assert await authority.defer_run(obj, "") is None
+    assert await authority.run_deferral(obj, "") is None
 
 
 class TestTheRecord:
@@ -420,16 +420,17 @@ async def test_a_policy_is_left_only_to_an_operator_that_runs_and_writes_its_sta
     """Neither sign is enough alone, and a policy for an EtcdConnection is never left."""
     obj = asked("EtcdCluster")
     now = api.clock.now()
-    assert await authority_of(api, api.clock).defer_policy(obj, "manager", now) is None
+    assert await authority_of(api, api.clock).policy_deferral(obj, "manager", now) is None
     hold_lease(api)
     authority = authority_of(api, api.clock)
-    assert await authority.defer_policy(obj, "", None) is None
-    message = (await authority.defer_policy(obj, "manager", now)).message
+    assert await authority.policy_deferral(obj, "", None) is None
+    message = (await authority.policy_deferral(obj, "manager", now)).message
     assert '"manager"' in message
     assert "in namespace team-a" in message
-    assert await authority.defer_policy(asked("EtcdConnection"), "manager", now) is None
+    assert await authority.policy_deferral(asked("EtcdConnection"), "manager", now) is None
     assert (
-        await authority_of(api, api.clock, take_over=True).defer_policy(obj, "manager", now) is None
+        await authority_of(api, api.clock, take_over=True).policy_deferral(obj, "manager", now)
+        is None
     )
 
 
@@ -451,7 +452,7 @@ async def test_a_lease_stops_no_policy_whose_other_writer_has_missed_a_tick(
     obj["spec"]["schedule"] = cron and {"cron": cron}
     api.clock.time += minutes * 60
     hold_lease(api)
-    deferral = await authority_of(api, api.clock).defer_policy(obj, "manager", written)
+    deferral = await authority_of(api, api.clock).policy_deferral(obj, "manager", written)
     assert (deferral is not None) is left
 
 

@@ -30,7 +30,7 @@ def connect(world, healthy="True", **metadata):
 async def operator(world):
     world.defrags, connections = Defrags(world.deps), Connections(world.deps)
     world.policies = PolicyController(world.deps, world.defrags)
-    world.policies.know_clusters(connections)
+    world.policies.follow_clusters(connections)
     async with world.running(connections):
         await world.clock.advance(2)
         yield connections

@@ -9,7 +9,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
-from etcdmaint.handlers.runtime.run_status import write_state
+from etcdmaint.handlers.runtime.run_status import status_from_state
 from tests.unit.handlers.policies import CLUSTER, World, full
 
 
@@ -19,7 +19,7 @@ def by_hand(name):
 
 
 def waits(world, run, reason="Paused", phase=RunPhase.RUNNING):
-    status = write_state(run, RunState(phase=phase, reason=reason), world.clock.now())
+    status = status_from_state(run, RunState(phase=phase, reason=reason), world.clock.now())
     world.defrags.on_update(copy.deepcopy(world.api.put(ETCD_DEFRAGS, run | {"status": status})))
 
 

@@ -31,7 +31,7 @@ async def test_a_scheduled_run_waits_for_that_place():
 
 async def test_policies_that_wait_for_a_rescue_keep_no_place_from_a_full_etcd():
     world = World(limit=2)
-    precedence, queue = world.deps.precedence, world.deps.queue
+    precedence, queue = world.deps.rescue_priority, world.deps.queue
     others = [queue.arrive(f"ns/run-{n}", "", f"ns/EtcdConnection/{n}") for n in range(2)]
     for number, ticket in enumerate(others):
         queue.start(ticket, number)
@@ -40,7 +40,7 @@ async def test_policies_that_wait_for_a_rescue_keep_no_place_from_a_full_etcd():
     world.put(schedule=None, when={})
     async with world.running():
         await world.clock.advance(3601)
-        assert sum(it.waits is not None for it in world.policies) == 2
+        assert sum(it.waiting_for_slot_since is not None for it in world.policies) == 2
         precedence.is_rescuing = lambda: True
         precedence.is_urgent = CLUSTER.key.__eq__
         for _ in range(3):

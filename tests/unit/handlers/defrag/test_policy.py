@@ -210,7 +210,7 @@ async def test_a_cluster_that_is_missing_is_told_at_once_and_until_it_is_there()
     """Its object may come later, by GitOps; and a policy with `when` alone has no tick."""
     world = World()
     clusters = Connections(world.deps)
-    world.policies.know_clusters(clusters)
+    world.policies.follow_clusters(clusters)
     del world.api.objects["etcdconnections", "ns", "etcd"]
     world.put(schedule=None, when={})
 
@@ -240,7 +240,7 @@ async def test_a_policy_gets_no_status_until_the_first_list_of_clusters_ends(mon
             yield obj
 
     monkeypatch.setattr(world.api, "iterate", slowly)
-    world.policies.know_clusters(clusters)
+    world.policies.follow_clusters(clusters)
     world.put()
     async with world.running(clusters):
         await world.clock.advance(9)
@@ -328,7 +328,7 @@ async def test_an_armed_alarm_makes_one_run_whoever_names_the_cluster() -> None:
     alias = ObjectRef(ETCD_CONNECTIONS, "ns", "alias", "uid-alias")
     world.api.put(ETCD_CONNECTIONS, {"metadata": {"name": "alias"}, "spec": {}})
     async with world.running():
-        assert world.policies.watches(CLUSTER)
+        assert world.policies.needs_measurements(CLUSTER)
         for _ in range(3):
             for cluster in (CLUSTER, alias):
                 world.policies.on_measured(cluster, full(), compacted=False)
@@ -373,7 +373,7 @@ async def test_a_run_that_another_controller_has_abandoned_holds_up_no_policy(ow
     """And it is no orphan of this operator."""
     world = World()
     authority = authority_of(world.api, world.clock, accept_older_crd=True)
-    deps = replace(world.deps, authority=authority)
+    deps = replace(world.deps, coexistence=authority)
     world.defrags = DefragController(deps)
     world.policies = PolicyController(deps, world.defrags)
     reference, cluster = {"name": "etcd"}, replace(CLUSTER, resource=ETCD_CLUSTERS)
@@ -519,7 +519,7 @@ async def test_measurements_of_the_etcd_before_do_not_count_for_the_one_after() 
     """An EtcdConnection may be changed to lead elsewhere."""
     world = World()
     clusters = Connections(world.deps)
-    world.policies.know_clusters(clusters)
+    world.policies.follow_clusters(clusters)
     world.put(
         schedule=None,
         when={"noSpace": False, "quotaUsageAbove": "80%"},

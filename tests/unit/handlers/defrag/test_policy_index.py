@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.handlers.defrag.policy_index import PolicyIndex
-from etcdmaint.handlers.runtime.controller import Tracked
+from etcdmaint.handlers.runtime.controller import TrackedObject
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 from tests.unit.handlers.policies import CLUSTER, Defrags, World, full
 
@@ -19,25 +19,25 @@ def naming(cluster):
 
 
 def test_a_policy_moves_with_its_reference_and_leaves_nothing_behind():
-    index, policy = PolicyIndex(), Tracked(None, naming(CLUSTER))
-    index.note(policy, True)
-    assert index.naming(CLUSTER) == (policy,)
-    assert index.naming(replace(CLUSTER, namespace="elsewhere")) == ()
+    index, policy = PolicyIndex(), TrackedObject(None, naming(CLUSTER))
+    index.update(policy, True)
+    assert index.policies_for(CLUSTER) == (policy,)
+    assert index.policies_for(replace(CLUSTER, namespace="elsewhere")) == ()
     policy.obj = naming(OTHER)
-    index.note(policy, True)
-    assert (index.naming(CLUSTER), index.naming(OTHER)) == ((), (policy,))
-    index.note(policy, False)
+    index.update(policy, True)
+    assert (index.policies_for(CLUSTER), index.policies_for(OTHER)) == ((), (policy,))
+    index.update(policy, False)
     assert not any(vars(index).values())
 
 
 def test_policies_keep_their_order_when_they_change():
     index = PolicyIndex()
-    first, second = (Tracked(None, naming(CLUSTER)) for _ in range(2))
+    first, second = (TrackedObject(None, naming(CLUSTER)) for _ in range(2))
     for policy in (first, second, first):
-        index.note(policy, True)
-    assert index.naming(CLUSTER) == (first, second)
-    index.note(first, False)
-    assert index.naming(CLUSTER) == (second,)
+        index.update(policy, True)
+    assert index.policies_for(CLUSTER) == (first, second)
+    index.update(first, False)
+    assert index.policies_for(CLUSTER) == (second,)
 
 
 def test_only_the_cluster_that_a_policy_names_now_is_watched_and_sampled():
@@ -47,9 +47,11 @@ def test_only_the_cluster_that_a_policy_names_now_is_watched_and_sampled():
     policy = world.policies.on_update(moved)
     for cluster in (CLUSTER, replace(OTHER, resource=ETCD_CLUSTERS), OTHER):
         world.policies.on_measured(cluster, full(), compacted=True)
-        assert world.policies.watches(cluster) == bool(policy.samples) == (cluster is OTHER)
+        assert (
+            world.policies.needs_measurements(cluster) == bool(policy.samples) == (cluster is OTHER)
+        )
     world.policies.on_delete(policy.ref.uid)
-    assert not world.policies.watches(OTHER)
+    assert not world.policies.needs_measurements(OTHER)
 
 
 class Connections(Defrags):
@@ -70,7 +72,7 @@ def test_a_connection_is_healthy_by_the_status_of_its_present_spec(
 ):
     world = World()
     connections = Connections(world.deps)
-    world.policies.know_clusters(connections)
+    world.policies.follow_clusters(connections)
     healthy = {"type": "Healthy", "status": status, "observedGeneration": generation}
     obj = {"metadata": {"name": name, "generation": 2}, "status": {"conditions": [healthy]}}
     connections.on_update(world.api.put(ETCD_CONNECTIONS, obj))

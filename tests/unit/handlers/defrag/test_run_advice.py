@@ -13,7 +13,7 @@ from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.etcd.target import ControllerDeadline
-from etcdmaint.handlers.runtime.run_status import read_state
+from etcdmaint.handlers.runtime.run_status import read_run_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.health.leadership.lease_sample import LeaseSampler
 from etcdmaint.health.leadership.leases import Lease, LeaseSample
@@ -100,5 +100,5 @@ async def test_a_fault_in_the_spec_says_once_where_to_correct_it(run, step):
     state = RunState(phase=RunPhase.PENDING, reason="ClusterNotFound", message="there is none")
     for _ in range(2):
         await recorder.record(state)
-        state = read_state(await api.get(ETCD_DEFRAGS, "ns", "now"))
+        state = read_run_state(await api.get(ETCD_DEFRAGS, "ns", "now"))
     assert state.message == f"there is none. The spec of a run is immutable: to change it, {step}"

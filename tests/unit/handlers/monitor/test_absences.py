@@ -15,7 +15,7 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.discovery import no_member_list_error
 from etcdmaint.etcd.reachability import UnreachableReason
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.handlers.monitor.absences import AbsenceLog
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.health.observation import ClusterStatus
@@ -37,7 +37,7 @@ class Night:
 
     def see(self, *measurements):
         for each in measurements:
-            self.log.note(each, self.now, lambda member_id: member_id in self.in_turn)
+            self.log.add_measurement(each, self.now, lambda member_id: member_id in self.in_turn)
             self.now += timedelta(seconds=30)
         return [reason for reason, _ in self.events]
 
@@ -147,6 +147,6 @@ def test_a_crd_that_prunes_the_absences_gets_no_further_write():
     night.see(DOWN)
     found = replace(DOWN, absences=night.log.absences)
     stored = obj(found)
-    assert wanted_status(stored, found, NOW, force=False) is None
+    assert status_if_worth_writing(stored, found, NOW, force=False) is None
     del stored["status"]["absences"]
-    assert wanted_status(stored, found, NOW, force=False) is None
+    assert status_if_worth_writing(stored, found, NOW, force=False) is None

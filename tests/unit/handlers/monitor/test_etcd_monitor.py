@@ -18,8 +18,8 @@ from etcdmaint.errors import (
     WrongMember,
 )
 from etcdmaint.etcd.target import Target
-from etcdmaint.handlers.clusters.connection import wanted_status
-from etcdmaint.handlers.monitor.surveyor import probe
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.monitor.surveyor import health_read_error
 from etcdmaint.health.measurement import Measurement
 from tests.unit.compaction.stepped import FakeCluster
 from tests.unit.handlers.etcds import Etcd, working
@@ -86,7 +86,9 @@ async def test_after_a_restore_no_earlier_scrape_or_size_counts():
 async def test_an_interval_that_is_refused_makes_the_connection_not_ready() -> None:
     fine, refused = Condition(True, "Fine", ""), Condition(False, "IntervalTooShort", "")
     found = Measurement(fine, fine, compacting=refused)
-    status = wanted_status({"metadata": {"generation": 1}}, found, datetime.now(UTC), force=False)
+    status = status_if_worth_writing(
+        {"metadata": {"generation": 1}}, found, datetime.now(UTC), force=False
+    )
     ready = find_condition(status["conditions"], "Ready")
     assert (ready["status"], ready["reason"]) == ("False", "IntervalTooShort")
 
@@ -165,7 +167,7 @@ async def test_a_linearizable_read_that_any_voter_answers_will_do(errors: Any, a
     members = [Etcd() for _ in errors]
     for member, error in zip(members, errors, strict=True):
         member.refuse = lambda _, error=error: error
-    found = await probe(FakeCluster(members), "/registry")
+    found = await health_read_error(FakeCluster(members), "/registry")
     assert found is None if answer is None else isinstance(found, answer)
     assert {key for member in members for key in member.asked} == {b"/registry/health"}
 
@@ -185,8 +187,11 @@ async def test_a_secret_that_is_right_again_shows_within_30_s() -> None:
 async def test_a_status_that_a_clock_dated_in_the_future_is_written_anew() -> None:
     fine = Condition(True, "Fine", "")
     obj, found, now = {"metadata": {"generation": 1}}, Measurement(fine, fine), datetime.now(UTC)
-    obj["status"] = wanted_status(obj, found, now + timedelta(hours=3), force=False)
-    assert wanted_status(obj, found, now, force=False)["measuredAt"] < obj["status"]["measuredAt"]
+    obj["status"] = status_if_worth_writing(obj, found, now + timedelta(hours=3), force=False)
+    assert (
+        status_if_worth_writing(obj, found, now, force=False)["measuredAt"]
+        < obj["status"]["measuredAt"]
+    )
 
 
 async def test_only_while_protection_is_off_the_status_says_what_it_would_lack():
@@ -195,7 +200,8 @@ async def test_only_while_protection_is_off_the_status_says_what_it_would_lack()
         (it,) = world.connections
         found = replace(it.measurement, healthy=Condition(True, "Healthy", "All is well"))
         ready = find_condition(
-            wanted_status(it.obj, found, datetime.now(UTC), force=False)["conditions"], "Ready"
+            status_if_worth_writing(it.obj, found, datetime.now(UTC), force=False)["conditions"],
+            "Ready",
         )
         assert "All is well. Quota protection would be limited" in ready["message"]
         await world.connect(2, quotaProtection={"rescue": True})

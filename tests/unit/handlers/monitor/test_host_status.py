@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.host import Host, HostCapacity
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, PODS, ObjectRef
@@ -47,17 +47,22 @@ def test_each_size_is_shown_with_its_source_and_its_age(minutes, age):
 
 def test_only_another_size_is_worth_a_write():
     stored, later = obj(measured()), NOW + timedelta(minutes=5)
-    assert wanted_status(stored, measured(), later, force=False) is None
-    assert wanted_status(stored, measured(at=later), later, force=False) is None
-    assert wanted_status(stored, measured(GIB), later, force=False)["hosts"][0]["memory"] == "1Gi"
+    assert status_if_worth_writing(stored, measured(), later, force=False) is None
+    assert status_if_worth_writing(stored, measured(at=later), later, force=False) is None
+    assert (
+        status_if_worth_writing(stored, measured(GIB), later, force=False)["hosts"][0]["memory"]
+        == "1Gi"
+    )
 
 
 def test_the_sizes_stay_while_no_member_answers_unless_the_endpoints_are_edited():
     stored, silence = obj(measured()), unreachable(MemberUnreachable("down"))
-    (row,) = wanted_status(stored, silence, NOW + timedelta(hours=3), force=False)["hosts"]
+    (row,) = status_if_worth_writing(stored, silence, NOW + timedelta(hours=3), force=False)[
+        "hosts"
+    ]
     assert (row["memory"], row["age"]) == ("2Gi", "3h")
     stored["spec"] = {"endpoints": ["another:2379"]}
-    assert "hosts" not in wanted_status(stored, silence, NOW, force=False)
+    assert "hosts" not in status_if_worth_writing(stored, silence, NOW, force=False)
 
 
 class OlderCrd(FakeApi):

@@ -53,7 +53,7 @@ async def test_each_user_follows_a_changed_spec_in_its_own_time():
 async def test_a_restored_cluster_is_dialled_while_the_other_user_holds_the_old_connection():
     world, leader, _ = await monitors("a", "a")
     leader.client.error, world.cluster_id = WrongMember("another cluster answered"), 0xBEEF
-    leader.distrust()
+    leader.reread_everything()
     assert await leader.open(1) is None
     assert (await leader.open(1)).cluster_id == 0xBEEF
 
@@ -62,7 +62,7 @@ async def test_protection_does_not_wait_while_the_leader_dials_a_silent_member()
     _, leader, protection = await monitors("a", "a")
     answered = asyncio.Event()
     leader.client.refresh = answered.wait
-    leader.distrust()
+    leader.reread_everything()
     tasks = [asyncio.create_task(leader.open(1))]
     await settle()
     tasks.append(asyncio.create_task(protection.open(1)))
@@ -88,7 +88,7 @@ async def test_each_cluster_is_scraped_once_in_five_minutes_and_not_all_at_once(
 async def test_protection_does_not_dial_a_silent_member_in_place_of_the_leader():
     _, leader, protection = await monitors("a", "a")
     leader.client.refresh = asyncio.Event().wait
-    leader.distrust()
+    leader.reread_everything()
     opening = asyncio.create_task(protection.open(1))
     await settle()
     assert opening.done()
@@ -97,7 +97,7 @@ async def test_protection_does_not_dial_a_silent_member_in_place_of_the_leader()
 async def test_an_etcd_that_restarts_is_dialled_again_while_the_api_server_is_away():
     world, leader, protection = await monitors("a", "a")
     world.lead_to, leader.client.error = Unavailable("away"), MemberUnreachable("refused")
-    leader.distrust()
+    leader.reread_everything()
     assert await leader.open(1) is await protection.open(1) is None
     assert await protection.open(1) is world.dialled[1]
 
@@ -125,7 +125,7 @@ async def dials_at_a_silent_etcd(*users, one_after_the_other=False):
             raise MemberUnreachable(address)
 
         with pytest.raises(MemberUnreachable, match=address) as raised:
-            await pool.acquire("uid", address, dial, clock, "", own_dial=own_dial)
+            await pool.acquire("uid", address, dial, clock, "", redial_after_failure=own_dial)
         return raised  # as a monitor keeps its error
 
     if one_after_the_other:

@@ -325,7 +325,9 @@ class World:
             client=self.etcd, target=SimpleNamespace(kubernetes_prefix="/registry")
         )
         protected = SimpleNamespace(etcd=etcd, protector=self.protector)
-        protection = SimpleNamespace(protected=lambda _: protected, condition_of=lambda _: None)
+        protection = SimpleNamespace(
+            active_protection=lambda _: protected, protected_condition=lambda _: None
+        )
         self.growth, self._sample_at, self.protector.unusable_free_bytes = GrowthTracker(), 0.0, 0
         self.controller = ConnectionFloods(deps, protection)
         self.watched = self.controller.on_update(self.connection)

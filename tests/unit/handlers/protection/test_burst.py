@@ -20,7 +20,7 @@ async def test_a_burst_outlasts_an_update_of_the_connection_unless_that_ends_ear
     await controller.reconcile(it)
     it.protector.is_quota_near = True
     controller.on_update(obj)
-    assert controller.holds_burst(it.ref.key)
+    assert controller.is_in_write_burst(it.ref.key)
     obj["spec"]["quotaProtection"] = {"rescue": True}
     await controller.reconcile(controller.on_update(obj))
-    assert not controller.holds_burst(it.ref.key)
+    assert not controller.is_in_write_burst(it.ref.key)

@@ -62,8 +62,10 @@ async def test_the_condition_names_a_brake_also_while_the_live_data_is_unknown()
 
     def told(status, reason):
         uid = world.watched.ref.uid
-        world.controller._protection.condition_of = {uid: Condition(status, reason, "Why.")}.get
-        return world.controller.condition_of(uid)
+        world.controller._protection.protected_condition = {
+            uid: Condition(status, reason, "Why.")
+        }.get
+        return world.controller.protected_condition(uid)
 
     (brake,) = world.watched.brakes.in_force
     named = f"An EtcdBrake denies new {brake.scope}. Why."
@@ -154,7 +156,7 @@ async def test_a_flood_that_moves_through_namespaces_is_braked_by_its_user(write
 async def test_live_data_that_others_add_after_the_sample_does_not_delay_the_brake():
     world = World(Plot("", "", 0.6, (BYSTANDER, FLOOD), 3000), 0)
     world.start_operator()
-    await world.run(lambda: world.watched.watch.flood)
+    await world.run(lambda: world.watched.flood_watch.flood)
     for number in range(8):  # 12 % in all, too little of each resource for a flood
         world.etcd.put(
             world.time, key_of(f"kind{number}.example.com", "shop", "a"), value_of("shop", 500_000)
@@ -178,7 +180,7 @@ async def test_a_new_leader_renews_a_brake_by_what_is_stored_and_leaves_a_lifted
     world.brakes.clear()
     await run_for(world, 30)
     assert (world.brakes, states(world)) == ({}, {"": "Lifted"})
-    assert "A person has lifted" in world.watched.note
+    assert "A person has lifted" in world.watched.action_message
 
 
 async def played(base, *writers, seconds, waits=None, file=0):

@@ -23,5 +23,5 @@ async def test_the_flood_is_still_known_if_the_api_answers_only_after_the_compac
     for history in (JOBS, []):
         monkeypatch.setattr(late_braking, "read_changes", AsyncMock(return_value=(history, 50)))
         await search.offer(Mock(), Keyspace(), FULL, 0.0)
-    judged = [call.args[0].resource for call in brakes.obstacle.call_args_list]
+    judged = [call.args[0].resource for call in brakes.why_cannot_brake.call_args_list]
     assert judged == (["jobs.batch"] if installed else [])

@@ -25,7 +25,7 @@ class Protecting(World):
 
     @property
     def status(self):
-        return self.controller.condition_of(self.it.ref.uid).status
+        return self.controller.protected_condition(self.it.ref.uid).status
 
 
 @pytest.fixture
@@ -45,9 +45,9 @@ async def test_a_new_spec_is_not_protected_by_a_sample_of_the_old_one(world):
     assert world.status is None
     world.api.outages = 1
     assert await world.step() is None
-    world.controller.on_condition = Mock()
+    world.controller.on_condition_changed = Mock()
     assert await world.step() is True
-    world.controller.on_condition.assert_called_once()
+    world.controller.on_condition_changed.assert_called_once()
 
 
 async def test_a_step_that_crashes_leaves_no_promise(world):

@@ -9,8 +9,8 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
+from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from tests.unit.clock import FakeClock, settle
 from tests.unit.kube.fakes import FakeApi, FakeLeadership
@@ -18,12 +18,12 @@ from tests.unit.kube.fakes import FakeApi, FakeLeadership
 Json = dict[str, Any]
 
 
-class Connections(Controller[Tracked]):
+class Connections(Controller[TrackedObject]):
     """Notes what it is called for; `work` is what it does then."""
 
     resource = ETCD_CONNECTIONS
 
-    def __init__(self, deps: Dependencies) -> None:
+    def __init__(self, deps: ControllerDependencies) -> None:
         super().__init__(deps)
         self.reconciled: list[str] = []
         self.released: list[str] = []
@@ -31,17 +31,17 @@ class Connections(Controller[Tracked]):
         self.work: Callable[[str], None] = lambda name: None
         self.status: Json | None = None
 
-    def track(self, ref: ObjectRef, obj: Json) -> Tracked:
-        return Tracked(ref, obj)
+    def track(self, ref: ObjectRef, obj: Json) -> TrackedObject:
+        return TrackedObject(ref, obj)
 
-    async def reconcile(self, it: Tracked) -> float | None:
-        self.reconciled.append(it.ref.name)
-        self.work(it.ref.name)
-        await self.write_status(it, lambda obj: self.status)
+    async def reconcile(self, tracked: TrackedObject) -> float | None:
+        self.reconciled.append(tracked.ref.name)
+        self.work(tracked.ref.name)
+        await self.write_status(tracked, lambda obj: self.status)
         return self.pause
 
-    async def release(self, it: Tracked) -> None:
-        self.released.append(it.ref.name)
+    async def release(self, tracked: TrackedObject) -> None:
+        self.released.append(tracked.ref.name)
 
 
 class Clusters(Connections):
@@ -53,13 +53,13 @@ class House:
 
     def __init__(self, **deps: Any) -> None:
         self.clock, self.api = FakeClock(stepped=True), FakeApi()
-        self.deps = Dependencies(
+        self.deps = ControllerDependencies(
             api=self.api,  # a stand-in of its shape
             clusters=None,  # nothing is dialled here
             events=None,  # nothing is told
             leadership=FakeLeadership(),
             clock=self.clock,
-            authority=None,  # of no matter here
+            coexistence=None,  # of no matter here
             **deps,
         )
         self.connections, self.clusters = Connections(self.deps), Clusters(self.deps)

@@ -272,7 +272,7 @@ async def test_kopf_only_watches_and_hands_over_what_it_saw() -> None:
 
 async def test_objects_that_are_polled_wake_up_together_and_never_late() -> None:
     house, times = House(), {}
-    house.connections.polls, house.connections.pause = True, 30.0
+    house.connections.aligns_wakeups, house.connections.pause = True, 30.0
     house.connections.work = lambda name: times.setdefault(name, []).append(house.clock.monotonic())
     for number in range(40):
         house.put(f"etcd-{number}")

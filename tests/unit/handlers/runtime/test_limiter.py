@@ -9,11 +9,11 @@ from tests.unit.clock import settle
 
 
 async def test_a_namespace_whose_work_never_ends_leaves_the_spare_places_to_others() -> None:
-    limiter, over = ConcurrencyLimiter(2, spare=1), asyncio.Event()
+    limiter, over = ConcurrencyLimiter(2, extra_in_total=1), asyncio.Event()
     working = []
 
     async def work(namespace: str) -> None:
-        async with limiter.place(namespace):
+        async with limiter.slot(namespace):
             working.append(namespace)
             await over.wait()
 

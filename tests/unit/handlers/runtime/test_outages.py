@@ -13,7 +13,7 @@ from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, RunState
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.handlers.runtime.precedence import LONGEST_WAIT
+from etcdmaint.handlers.runtime.precedence import MAX_DELAY_SECONDS
 from etcdmaint.health.measurement import Measurement, unreachable
 from etcdmaint.protection.protector import AllowedActions
 from tests.unit.observability.replica import Replica, stamp
@@ -30,7 +30,7 @@ class Starved(Replica):
         super().__init__(monkeypatch)
         self.rescuer = self.track(self.protections[0], "other").protector = Mock(is_rescuing=True)
         self.contender = self.track(self.contenders[0])
-        self.protected.allowed = AllowedActions(rescue=True)
+        self.protected.allowed_protection = AllowedActions(rescue=True)
         self.protected.etcd.error = SILENT
         self.set_policy(when={})
         now = self.track(self.runs, "now", spec=REF)
@@ -52,13 +52,13 @@ class Starved(Replica):
         for _ in range(3):
             self.operator._note_lag(0.1)
         jobs = {
-            "measurement": self.connections.routine_for(self.etcd),
-            "policy": self.policies.routine_for(self.nightly),
-            "protection": self.protections[0].routine_for(self.protected),
-            "compactor": self.contenders[0].routine_for(self.contender),
-            "floods": self.floods.routine_for(self.store),
+            "measurement": self.connections.cluster_if_delayable(self.etcd),
+            "policy": self.policies.cluster_if_delayable(self.nightly),
+            "protection": self.protections[0].cluster_if_delayable(self.protected),
+            "compactor": self.contenders[0].cluster_if_delayable(self.contender),
+            "floods": self.floods.cluster_if_delayable(self.store),
         }
-        holds_back = self.operator._deps.precedence.should_delay
+        holds_back = self.operator._deps.rescue_priority.should_delay
         waiting = {name for name, cluster in jobs.items() if cluster and holds_back(cluster)}
         return waiting | {"run"} if self.run_deps.yields_to_rescue() else waiting
 
@@ -88,7 +88,7 @@ def test_an_etcd_that_answers_is_protected_and_compacted(replica):
 
 
 def test_an_etcd_that_fell_silent_in_a_burst_is_dialled(replica):
-    replica.protected.burst_at = replica.seconds
+    replica.protected.last_burst_at = replica.seconds
     assert replica.waiting() == ROUTINE - {"protection"}
 
 
@@ -117,7 +117,7 @@ async def test_nothing_waits_for_an_etcd_that_was_last_measured_full(replica):
     ],
 )
 def test_nothing_waits_for_an_etcd_that_only_its_policy_would_heal(replica, policy, waiting):
-    replica.protected.allowed = AllowedActions()
+    replica.protected.allowed_protection = AllowedActions()
     replica.set_policy(**policy)
     assert replica.waiting() == waiting
 
@@ -128,7 +128,7 @@ def test_a_policy_that_could_miss_its_tick_decides_in_time(replica):
 
 
 def test_a_run_waits_for_a_minute_in_all(replica):
-    replica.seconds += LONGEST_WAIT - 1
+    replica.seconds += MAX_DELAY_SECONDS - 1
     assert "run" in replica.waiting()
     replica.seconds += 1
     assert "run" not in replica.waiting()
@@ -141,7 +141,7 @@ async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replic
     monitor._deps = Mock(clock=replica.operator._clock, clusters=AsyncMock())
     acquire = monitor._deps.connections.acquire = AsyncMock(side_effect=SILENT)
     await replica.protections[0]._step(replica.protected, AllowedActions(rescue=True))
-    assert acquire.call_args.kwargs == {"own_dial": is_full}
+    assert acquire.call_args.kwargs == {"redial_after_failure": is_full}
 
 
 def test_a_run_under_way_follows_its_annotation_for_writes(replica):
@@ -166,7 +166,7 @@ def test_a_repeated_rescue_shows_another_etcd_for_as_long_as_that_answers(replic
         replica.protector._on_run_record(
             RunState(phase=RunPhase.RUNNING, reason=reason, rows=(row,))
         )
-        shown.append(replica.protected.proven.reason)
+        shown.append(replica.protected.reportable_condition.reason)
     assert shown == ["Rescuing", "WrongMember", "Rescuing"]
 
 
@@ -178,7 +178,7 @@ async def test_a_member_is_in_its_turn_during_a_run_or_a_rescue_that_overlaps_th
     def is_in_turn(**row):
         status = {"members": [{"name": "m", "memberID": f"{1:016x}", **row}]}
         replica.track(replica.runs, "now", spec=REF).obj["status"] = status
-        return replica.connections.is_in_turn(replica.etcd.ref.key, began, 1)
+        return replica.connections.may_have_defragmented(replica.etcd.ref.key, began, 1)
 
     done = {"outcome": "Defragmented", "startedAt": "2026-01-01T00:00:00Z"}
     assert is_in_turn(reason=IN_FLIGHT)

@@ -20,7 +20,7 @@ OBJECTS = 50
 async def begun_in_each_pass(paced, gone=()):
     """All are woken at once, and hang as at a silent member. Those that are `gone` are deleted meanwhile."""
     house = House()
-    house.connections.paced = paced
+    house.connections.may_be_throttled = paced
     begun = Counter()
     passes = 0
 
@@ -34,7 +34,7 @@ async def begun_in_each_pass(paced, gone=()):
         assert len(house.connections.reconciled) == OBJECTS
         house.connections.reconcile = hang
         for it in house.connections:
-            it.changed.set()
+            it.reconcile_requested.set()
         for passes in range(1, 4 * OBJECTS):
             await asyncio.sleep(0)
             if passes in gone:
@@ -55,7 +55,7 @@ async def test_an_object_that_is_deleted_in_the_line_holds_up_no_other():
 
 def test_what_protects_an_etcd_or_works_on_it_never_stands_in_line():
     routine = (ConnectionController, ClusterController, ConnectionContenders, PolicyController)
-    assert all(each.paced for each in routine)
+    assert all(each.may_be_throttled for each in routine)
     assert not any(
-        each.paced for each in (ConnectionProtection, ConnectionFloods, DefragController)
+        each.may_be_throttled for each in (ConnectionProtection, ConnectionFloods, DefragController)
     )

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.handlers.runtime.precedence import LONGEST_WAIT, Precedence
+from etcdmaint.handlers.runtime.precedence import MAX_DELAY_SECONDS, RescuePriority
 from tests.unit.clock import settle
 from tests.unit.handlers.runtime.house import House
 
@@ -29,7 +29,7 @@ def beat(precedence, lags, *, rescuing=True):
     ids=["quota", "half of it", "no rescue", "spare CPU", "a scrape", "has caught up"],
 )
 def test_work_waits_only_for_a_rescue_in_a_loop_that_keeps_lagging(lags, rescuing, waits):
-    precedence = Precedence()
+    precedence = RescuePriority()
     beat(precedence, lags, rescuing=rescuing)
     assert precedence.should_delay(CLUSTER) is waits
 
@@ -38,11 +38,11 @@ def starved_house():
     """Its objects are reconciled every 30 s, beside a rescue that never ends."""
     house = House()
     house.connections.pause = 30.0
-    house.connections.routine_for = lambda it: it.ref.key
+    house.connections.cluster_if_delayable = lambda it: it.ref.key
     house.times = []
     house.connections.work = lambda name: house.times.append(house.clock.time)
     house.put()
-    beat(house.deps.precedence, [THROTTLED] * 10)
+    beat(house.deps.rescue_priority, [THROTTLED] * 10)
     return house
 
 
@@ -52,17 +52,17 @@ async def test_the_first_attempt_never_waits_and_endless_rescues_starve_no_later
         await house.clock.advance(290)
     first, second, *later = house.times
     assert first == 0
-    assert LONGEST_WAIT + 15 <= second <= LONGEST_WAIT + 30
+    assert MAX_DELAY_SECONDS + 15 <= second <= MAX_DELAY_SECONDS + 30
     assert later == pytest.approx([second + 90, second + 180])
 
 
 @pytest.mark.parametrize(
     "happens",
     [
-        lambda house: beat(house.deps.precedence, [THROTTLED], rescuing=False),
-        lambda house: beat(house.deps.precedence, [PROMPT] * 10),
-        lambda house: setattr(house.deps.precedence, "is_urgent", CLUSTER.__eq__),
-        lambda house: setattr(house.connections, "routine_for", lambda it: None),
+        lambda house: beat(house.deps.rescue_priority, [THROTTLED], rescuing=False),
+        lambda house: beat(house.deps.rescue_priority, [PROMPT] * 10),
+        lambda house: setattr(house.deps.rescue_priority, "is_urgent", CLUSTER.__eq__),
+        lambda house: setattr(house.connections, "cluster_if_delayable", lambda it: None),
         lambda house: house.connections.on_update(house.put(generation=2)),
         lambda house: house.connections.on_update(house.put(annotations={"paused": "true"})),
     ],
@@ -88,7 +88,7 @@ async def test_an_edit_does_not_wait_at_all():
 
 async def test_with_spare_cpu_nothing_comes_later():
     house = starved_house()
-    beat(house.deps.precedence, [PROMPT] * 10)
+    beat(house.deps.rescue_priority, [PROMPT] * 10)
     async with house.running():
         await house.clock.advance(90)
     _, second, *later = house.times
@@ -98,7 +98,7 @@ async def test_with_spare_cpu_nothing_comes_later():
 
 async def test_a_deleted_object_is_released_although_its_task_is_not_cancelled():
     house = starved_house()
-    house.connections.stop = lambda it: it.changed.set()  # as protection does
+    house.connections.stop = lambda it: it.reconcile_requested.set()  # as protection does
     async with house.running():
         await house.clock.advance(35)
         house.connections.on_delete("uid-etcd")

@@ -8,7 +8,7 @@ from etcdmaint.defrag.copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import RaftLog
-from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.handlers.clusters.connection import status_if_worth_writing
 from etcdmaint.health.checks import availability
 from etcdmaint.health.measurement import measurement_of
 from etcdmaint.health.room.disk import disk_of
@@ -72,7 +72,7 @@ def test_the_forecast_names_the_limit_that_comes_first(size, quota, told):
             surveyed(volume(size), 200 + 50 * hour, quota, 900), reusable_checks=()
         )
         now = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(hours=hour)
-        obj["status"] = wanted_status(obj, found, now, force=False)
+        obj["status"] = status_if_worth_writing(obj, found, now, force=False)
     forecast = obj["status"]["forecast"]
     assert forecast["inUse"] == forecast["file"] == f"{told} at this pace"
 
