@@ -101,7 +101,7 @@ class Diagnose:
                 )
             said = self._etcdmaint("diagnose", *flags, environment=environment)
         assert code in (None, said.code), said.everything
-        return Diagnosed(said.out, said.err, console.document_of(shown[-1]) if shown else {})
+        return Diagnosed(said.out, said.err, console.to_json_data(shown[-1]) if shown else {})
 
 
 def _on_a_quick_machine(facts):

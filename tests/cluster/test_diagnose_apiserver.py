@@ -13,7 +13,7 @@ from functools import partial
 import pytest
 
 from etcdmaint.cli.commands import diagnose as command
-from etcdmaint.cli.options import Kubernetes, ObjectName
+from etcdmaint.cli.options import KubernetesOptions, ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.target import Target
 from etcdmaint.kube.api_servers import watch_cache
@@ -178,7 +178,7 @@ def test_the_cures_for_kubernetes_are_followed_and_not_advised_again(
         options = ConnectionOptions(
             Target(seeds=()),
             command_timeout=30,
-            kubernetes=Kubernetes(str(plane.kubeconfig())),
+            kubernetes=KubernetesOptions(str(plane.kubeconfig())),
             object_name=ObjectName("kube-system", "kube-etcd"),
         )
         protected, (found,) = asyncio.run(command._read_cures(options))

@@ -13,7 +13,7 @@ from etcdmaint.api.brake import BrakeScope
 from etcdmaint.cli.diagnosis import identity as _identity
 from etcdmaint.cli.diagnosis import report as conclusions
 from etcdmaint.cli.diagnosis.advice_checks import with_obstacles
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.protection.braking import BrakeRequest, prepare_late_brake
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
@@ -38,7 +38,7 @@ FLOODED = DiagnosisFacts(
 
 def reaching(etcd, kubeconfig=None):
     target = target_from(endpoints=(etcd.members[0].client_url,))
-    return ConnectionOptions(target, 30, 30, Kubernetes(kubeconfig and str(kubeconfig)))
+    return ConnectionOptions(target, 30, 30, KubernetesOptions(kubeconfig and str(kubeconfig)))
 
 
 @pytest.fixture
@@ -78,7 +78,9 @@ def test_the_default_kubeconfig_is_asked_if_the_plan_uses_it_and_no_login_starts
     monkeypatch.setattr(_identity, "DEFAULT_KUBECONFIG", str(default))
 
     def identity(etcd, facts=FLOODED):
-        return asyncio.run(_identity.with_identity(reaching(etcd), Keyspace(), facts)).identity
+        return asyncio.run(
+            _identity.with_cluster_identity(reaching(etcd), Keyspace(), facts)
+        ).identity
 
     assert identity(guest) is UNKNOWN
     default.write_text(json.dumps(config))

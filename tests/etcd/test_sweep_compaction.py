@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.defrag.outcome import advise
+from etcdmaint.cli.defrag.outcome import print_run_advice
 from etcdmaint.etcd.cluster import ClusterClient
 from tests.controlplane import scale
 
@@ -63,7 +63,7 @@ async def test_the_wait_is_bounded_and_the_result_says_so(etcd_cluster_factory):
 
 async def test_a_dry_run_names_no_upper_limit_during_a_compaction(etcd_cluster_factory, capsys):
     world = sweeping.World(sweeping.target(compacting(etcd_cluster_factory, 3000)))
-    advise(
+    print_run_advice(
         await sweeping.run(world, sweeping.request(dry_run=True)),
         sweeping.SMALL,
         full=False,

@@ -19,7 +19,7 @@ import time
 from datetime import datetime
 
 from etcdmaint.cli.commands.connect import NAME, NAMESPACE, POLICY
-from etcdmaint.cli.compression.plan import file_of
+from etcdmaint.cli.compression.plan import render_policy_file
 from etcdmaint.storage.usage import file_bytes
 from tests.cluster import objects
 from tests.cluster.operators import OperatorProcess, grant_everywhere
@@ -234,7 +234,9 @@ class RealStage:
         url = self._stack.enter_context(balancer(lambda: self._door().gateway.port))
         options = {"compaction_interval": f"{300 // FASTER}s", "etcd_urls": [url]}
         if self.scene.chore == "migration":
-            (policy := self.folder / "compression.yaml").write_bytes(file_of(_COMPRESSION).data)
+            (policy := self.folder / "compression.yaml").write_bytes(
+                render_policy_file(_COMPRESSION).data
+            )
             flags = ["--min-compatibility-version=1.38", f"--storage-compression-config={policy}"]
             options |= {"program": "kube-apiserver-1.38", "extra_arguments": flags}
         return ControlPlane(self.folder / "plane", etcd=self.etcd, **options)

@@ -6,7 +6,7 @@ from importlib.resources import files
 
 import pytest
 
-from etcdmaint.cli.storage.stored_object import Decoder
+from etcdmaint.cli.storage.stored_object import ValueDecoder
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
@@ -34,7 +34,7 @@ def test_every_kind_decodes_whole_also_inside_a_frame_and_under_encryption(serve
     objects = list(fixtures(server))
     assert len(objects) == OBJECTS[server]
     with EncryptionChain(EncryptionConfiguration.load(CONFIG.encode())) as chain:
-        decoder = Decoder(Keyspace(), chain, show_secrets=True)
+        decoder = ValueDecoder(Keyspace(), chain, show_secrets=True)
         encrypt = chain.for_resource("", "configmaps").to_storage
         for name, value, wanted in objects:
             if server.endswith("1.34") and wanted["kind"] in ("CSINode", "DeviceTaintRule"):

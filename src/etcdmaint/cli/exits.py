@@ -98,7 +98,7 @@ NOT_ON_WINDOWS = (
 _POSIX_MODULES = frozenset({"fcntl", "resource", "termios"})
 
 
-def code_for(error: BaseException) -> ExitCode:
+def exit_code_for(error: BaseException) -> ExitCode:
     """Return the exit code for an error."""
     for kind, code in _CODES:
         if isinstance(error, kind):
@@ -106,7 +106,7 @@ def code_for(error: BaseException) -> ExitCode:
     return ExitCode.FAILED
 
 
-def sentence(error: EtcdmaintError) -> str:
+def message_with_advice(error: EtcdmaintError) -> str:
     """Return the error's message and the advice for it, on one line."""
     text = one_line(str(error)).rstrip(".") or error.reason
     if isinstance(error, errors.MemberUnreachable):
@@ -151,7 +151,7 @@ def printable(text: str) -> str:
     return "".join(character if character.isprintable() else "?" for character in text)
 
 
-def cause(error: BaseException) -> BaseException:
+def unwrap_exception_group(error: BaseException) -> BaseException:
     """Unwrap the exception groups of a TaskGroup: return the first EtcdmaintError, else the first error."""
     while isinstance(error, BaseExceptionGroup):
         expected_errors = error.subgroup(EtcdmaintError)

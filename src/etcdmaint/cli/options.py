@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from etcdmaint.cli.console import FORMATS
-from etcdmaint.cli.progress import hidden
+from etcdmaint.cli.progress import hide_progress
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import (
     explain_mistaken_unit,
@@ -56,7 +56,7 @@ class ObjectName:
         return f"{self.namespace}/{self.name}"
 
 
-class Parsed(ParamType):
+class ParsedType(ParamType):
     """A type for click that parses with `read`, which raises InvalidInput. The help shows `name`."""
 
     def __init__(self, name: str, read: Callable[[str], Any]) -> None:
@@ -75,7 +75,7 @@ class Parsed(ParamType):
 
 def _positive_type(
     parse: Callable[[str, str], Any], zero_text: str, *, zero: bool = False
-) -> Parsed:
+) -> ParsedType:
     """Return the type of a size or duration above 0, or with `zero` from 0 on. Errors show 0 as `zero_text`."""
 
     def read(text: str) -> Any:
@@ -86,10 +86,10 @@ def _positive_type(
             raise InvalidInput("", f"must be {'at least' if zero else 'more than'} {zero_text}")
         return value
 
-    return Parsed("size" if parse is parse_bytes else "duration", read)
+    return ParsedType("size" if parse is parse_bytes else "duration", read)
 
 
-def _pattern_type(name: str, pattern: str, max_length: int, what: str) -> Parsed:
+def _pattern_type(name: str, pattern: str, max_length: int, what: str) -> ParsedType:
     """Return the type of a text that matches a pattern. `what` describes it in the error message."""
 
     def read(text: str) -> str:
@@ -97,7 +97,7 @@ def _pattern_type(name: str, pattern: str, max_length: int, what: str) -> Parsed
             raise InvalidInput("", f"{quoted(text)} is not a {what}")
         return text
 
-    return Parsed(name, read)
+    return ParsedType(name, read)
 
 
 def _text(text: str) -> str:
@@ -134,39 +134,39 @@ DURATION = _positive_type(parse_duration, "0s")
 """A Go duration such as 5s or 1h30m, in seconds, above 0."""
 WAIT = _positive_type(parse_duration, "0s", zero=True)
 """A DURATION that may also be 0."""
-BRAKE_DURATION = Parsed("duration", _brake_seconds)
+BRAKE_DURATION = ParsedType("duration", _brake_seconds)
 """How long a brake lasts."""
 SIZE = _positive_type(parse_bytes, "0")
 """A Kubernetes quantity such as 200Mi, in bytes, above 0."""
-HOST_SIZE = Parsed("size", parse_host_size)
+HOST_SIZE = ParsedType("size", parse_host_size)
 """The SIZE of a member's memory or volume, from 1Mi on."""
-RATE = Parsed("size", lambda text: None if text == "0" else SIZE.read(text))
+RATE = ParsedType("size", lambda text: None if text == "0" else SIZE.read(text))
 """Bytes a second, such as 20Mi; 0 is no limit, which is None."""
-PERCENT = Parsed("percent", lambda text: parse_percent(text, ""))
+PERCENT = ParsedType("percent", lambda text: parse_percent(text, ""))
 """A whole percentage from 1% to 99%, as a fraction of one."""
-TEXT = Parsed("text", _text)
+TEXT = ParsedType("text", _text)
 """Any text but an empty one: that is a shell variable that was never set, and not a choice."""
-SWITCH = Parsed("bool", lambda text: bool(click.BOOL.convert(_text(text), None, None)))
-"""`true` or `false`; `with_switches` lets it be given alone, as Go's can be."""
+SWITCH = ParsedType("bool", lambda text: bool(click.BOOL.convert(_text(text), None, None)))
+"""`true` or `false`; `with_explicit_booleans` lets it be given alone, as Go's can be."""
 LABEL = _pattern_type("name", _LABEL, 63, "name that Kubernetes knows")
 """What a namespace may be called."""
 NAME = _pattern_type("name", rf"{_LABEL}(\.{_LABEL})*", 253, "name that Kubernetes knows")
 """What an object in Kubernetes may be called."""
-OBJECT = Parsed("NAMESPACE/NAME", _object)
+OBJECT = ParsedType("NAMESPACE/NAME", _object)
 """An object in a namespace."""
 VERSION = _pattern_type(
     "version", r"(?a)\d+\.\d+\.\d+([-+.][\w.+-]+)?", 64, "version such as 3.5.4"
 )
 """A version of etcd, in the form that etcd reports."""
-KEY = Parsed("key", _octets)
+KEY = ParsedType("key", _octets)
 """A key of etcd, or what keys begin with: bytes, as the command line had them."""
-KEYSPACE = Parsed("prefix", _keyspace)
+KEYSPACE = ParsedType("prefix", _keyspace)
 """A Keyspace, by the prefix of its keys."""
 FILE = click.Path(dir_okay=False, path_type=Path)
 """The path of a file. That it exists is only checked when it is read."""
 
 
-def grouped(
+def option_group(
     argument: str, build: Callable[..., Any], *options: click.Parameter
 ) -> Callable[[Command], Command]:
     """Return a decorator that adds these options to a command, and passes them as one argument.
@@ -195,7 +195,7 @@ def option(flag: str, text: str, *, name: str = "", **keywords: Any) -> click.Op
     return click.Option([flag, *filter(None, [name])], help=text, **keywords)
 
 
-def reworded(shared: click.Option, text: str) -> click.Option:
+def with_other_help(shared: click.Option, text: str) -> click.Option:
     """Copy an option for a command in which it needs another help text."""
     copied = copy.copy(shared)
     copied.help = text
@@ -203,7 +203,7 @@ def reworded(shared: click.Option, text: str) -> click.Option:
 
 
 @dataclass(frozen=True, slots=True)
-class Kubernetes:
+class KubernetesOptions:
     """Which Kubernetes API to use. `otherwise` is the path of a kubeconfig to fall back on."""
 
     kubeconfig: str | None = None
@@ -225,7 +225,7 @@ class Kubernetes:
         if not self._loaded:
             chosen = (self.kubeconfig or "", self.context or "")
             # A credential plugin may ask on the terminal.
-            with hidden():
+            with hide_progress():
                 self._loaded.append(await load_access(*chosen, fallback_kubeconfig=self.otherwise))
         return self._loaded[0]
 

@@ -1,7 +1,7 @@
 """Keeps one line at the bottom of a terminal that says what the command does now.
 
-Work names itself with `working`, and the innermost work is shown. A thread draws the line, so it also moves
-while the event loop or the main thread is busy. Whatever else writes to the terminal does so within `writing`.
+Work names itself with `show_activity`, and the innermost work is shown. A thread draws the line, so it also moves
+while the event loop or the main thread is busy. Whatever else writes to the terminal does so within `pause_progress_for`.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ def _is_in_background() -> bool:
 
 
 @contextlib.contextmanager
-def showing(text: Callable[[], str], *, at_once: bool = False) -> Iterator[None]:
+def show_progress_text(text: Callable[[], str], *, at_once: bool = False) -> Iterator[None]:
     """Show the result of `text` on a terminal while the `with` block runs; "" shows no line.
 
     `text` is called from another thread. `at_once` skips the wait of _QUIET_SECONDS.
@@ -122,7 +122,7 @@ def showing(text: Callable[[], str], *, at_once: bool = False) -> Iterator[None]
         _LINE.pop(text)
 
 
-def working(what: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
+def show_activity(what: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
     """Show on a terminal what the command does, and for how long, while the `with` block runs."""
     began = time.monotonic()
 
@@ -130,20 +130,20 @@ def working(what: str | Callable[[], str]) -> contextlib.AbstractContextManager[
         elapsed = format_duration(round(time.monotonic() - began))
         return f"{what if isinstance(what, str) else what()} ({elapsed})"
 
-    return showing(text)
+    return show_progress_text(text)
 
 
-def counting(items: Collection[T], what: str) -> Iterator[T]:
+def count_with_progress(items: Collection[T], what: str) -> Iterator[T]:
     """Yield the items, and show on a terminal how many are done."""
     done = 0
-    with working(lambda: f"{what}: {done} of {len(items)}"):
+    with show_activity(lambda: f"{what}: {done} of {len(items)}"):
         for item in items:
             yield item
             done += 1
 
 
 @contextlib.contextmanager
-def writing(stream: Any) -> Iterator[None]:
+def pause_progress_for(stream: Any) -> Iterator[None]:
     """Erase the line and stop drawing it while the `with` block writes to this stream, or asks on it.
 
     Drawing also stops while a pipe is full, because its reader may be a pager that uses the terminal.
@@ -159,6 +159,6 @@ def writing(stream: Any) -> Iterator[None]:
                 _LINE.silent_since = time.monotonic()
 
 
-def hidden() -> contextlib.AbstractContextManager[None]:
+def hide_progress() -> contextlib.AbstractContextManager[None]:
     """Show no line while another program or a full screen has the terminal."""
-    return showing(lambda: "", at_once=True)
+    return show_progress_text(lambda: "", at_once=True)

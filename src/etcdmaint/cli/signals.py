@@ -1,6 +1,6 @@
 """Runs a command's coroutine, and handles Ctrl-C, SIGTERM and a closed terminal (SIGHUP) meanwhile.
 
-With `run`, a signal cancels the work. `finish` is for work that changes a cluster, because etcd cannot be asked
+With `run`, a signal cancels the work. `finish_at_safe_point` is for work that changes a cluster, because etcd cannot be asked
 to stop: the first signal has the work stop at a safe point, and the second ends it at once.
 """
 
@@ -15,7 +15,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, TypeVar
 
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.progress import working
+from etcdmaint.cli.progress import show_activity
 from etcdmaint.event_loop import run_in_new_loop
 
 T = TypeVar("T")
@@ -24,7 +24,7 @@ LEAVING_SECONDS = 1.0
 """How long a command may take to release what it holds, after the second signal."""
 
 
-def run(
+def run_until_signal(
     work: Coroutine[Any, Any, T], runner: asyncio.Runner | None = None, *, doing: str = "working"
 ) -> T:
     """Run the coroutine, and return its result. SIGTERM and SIGHUP cancel it, as Ctrl-C does.
@@ -37,7 +37,10 @@ def run(
     async def guarded() -> T:
         task = asyncio.current_task()
         assert task is not None
-        with _handling({signal.SIGTERM: task.cancel, signal.SIGHUP: task.cancel}), working(doing):
+        with (
+            _handling({signal.SIGTERM: task.cancel, signal.SIGHUP: task.cancel}),
+            show_activity(doing),
+        ):
             return await work
 
     try:
@@ -46,7 +49,7 @@ def run(
         raise KeyboardInterrupt from None
 
 
-async def finish(
+async def finish_at_safe_point(
     work: Coroutine[Any, Any, T], stop: Callable[[], object], leave: Callable[[], object]
 ) -> T | None:
     """Await work that should stop only at a safe point. Return None if a second signal has cancelled it.

@@ -20,7 +20,7 @@ def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatc
 def _expected_prefix(monkeypatch: pytest.MonkeyPatch) -> None:
     """These tests have no etcd in which a prefix could be detected."""
     monkeypatch.setattr(
-        "etcdmaint.cli.source.storage_prefix.detected", lambda expected, *_: expected
+        "etcdmaint.cli.source.storage_prefix.detect_keyspace", lambda expected, *_: expected
     )
 
 
@@ -33,5 +33,5 @@ def caught(monkeypatch: pytest.MonkeyPatch) -> list[ConnectionOptions]:
         found.append(connection)
         raise InvalidInput("test", "stops here")
 
-    monkeypatch.setattr("etcdmaint.cli.diagnosis.cluster_report.survey", survey)
+    monkeypatch.setattr("etcdmaint.cli.diagnosis.cluster_report.survey_members", survey)
     return found

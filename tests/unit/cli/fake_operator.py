@@ -5,7 +5,7 @@ from contextlib import nullcontext
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.cli.compression import plan
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.compression.frame import decode, encode
 from etcdmaint.kube.client import Forbidden
 from tests.unit.cli.fake_plane import SERVED, FakePlane, key_of
@@ -46,7 +46,7 @@ class FakeOperator(Api):
         self.denials = 0
         self.on_report = lambda: None
         self.etcd.on_compaction = lambda: self.story.append("compact")
-        monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
+        monkeypatch.setattr(KubernetesOptions, "api", lambda *_: nullcontext(self))
 
     def configure(self, *entries, name="kube-etcd", created="2026-01-01T00:00:00Z", **spec):
         metadata = {"namespace": "kube-system", "name": name, "creationTimestamp": created}
@@ -71,7 +71,7 @@ class FakeOperator(Api):
         report = self.reports.pop(0)
         self.story.append(report.get("phase", "report"))
         self.on_report()
-        file = plan.file_of(self.spec).hash
+        file = plan.render_policy_file(self.spec).hash
         if report == COMPLETE and self.restarts:
             self.plane.fleet = servers(file)
         status = {"observedGeneration": 1, "migration": {"hash": file}}

@@ -17,7 +17,7 @@ import click
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.compression import gateway_flags
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.etcd.client import MemberClient
@@ -95,8 +95,8 @@ class FakePlane:
         self.before_delete = lambda path: None
         self.create("namespaces//kube-system")
         monkeypatch.setattr(ConnectionOptions, "open", self._open)
-        monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
-        monkeypatch.setattr(Kubernetes, "access", AsyncMock(return_value=_Access()))
+        monkeypatch.setattr(KubernetesOptions, "api", lambda *_: nullcontext(self))
+        monkeypatch.setattr(KubernetesOptions, "access", AsyncMock(return_value=_Access()))
         monkeypatch.setattr(
             api_server, "KubeApi", lambda access, **_: self.for_server(access.address)
         )

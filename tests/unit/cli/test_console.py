@@ -55,7 +55,7 @@ class Found(CommandResult):
     since: datetime = datetime(2026, 5, 4, 12, 0, tzinfo=UTC)
     below: tuple[dict[str, int], ...] = ({"keep_me": 1},)
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         print_line("wide" if wide else "narrow")
 
 
@@ -177,9 +177,9 @@ def test_the_innermost_work_is_shown_while_the_main_thread_is_busy(screen: Scree
     with (
         contextlib.redirect_stderr(screen),
         contextlib.redirect_stdout(screen),
-        status_line.working("outer"),
+        status_line.show_activity("outer"),
     ):
-        for _ in status_line.counting(["only"], "a longer task"):
+        for _ in status_line.count_with_progress(["only"], "a longer task"):
             assert screen.drawn.wait(60)
             print_line("a result")
     assert "a longer task: 0 of 1 (" in screen.getvalue()

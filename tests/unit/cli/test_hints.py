@@ -7,9 +7,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint import errors
-from etcdmaint.cli.defrag.outcome import for_wrong_name
+from etcdmaint.cli.defrag.outcome import adapt_certificate_advice
 from etcdmaint.cli.defrag.refusals import NEXT_STEPS, next_step
-from etcdmaint.cli.exits import advice_for, sentence
+from etcdmaint.cli.exits import advice_for, message_with_advice
 from etcdmaint.cli.source_flag_advice import another_user_advice, remember_source_flags
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.findings.members import unreachable_member_findings
@@ -97,8 +97,8 @@ def test_no_advice_for_any_failure_names_a_refused_flag(refused, way):
     remember_source_flags(way)
     hints = [
         another_user_advice(),
-        for_wrong_name(SERVER_NAME_ADVICE, "")[1],
-        *map(sentence, ERRORS),
+        adapt_certificate_advice(SERVER_NAME_ADVICE, "")[1],
+        *map(message_with_advice, ERRORS),
     ]
     hints += [advice_for(error.reason) for error in ERRORS]
     hints += [why.advice_for_source_flag(way) for why in UnreachableReason]

@@ -90,7 +90,7 @@ def test_top_keeps_a_resource_and_its_writer_on_one_line(
     names = "kube-node-lease", "ip-10-0-1-11.eu-central-1", "kube-controller-manager"
     row = WriterRow(3.0, 150_000, objects, "leases.coordination.k8s.io", *names)
     monkeypatch.setattr(console, "terminal_width", lambda _: width)
-    WritersReport("member a", 10, 1, 3.0, 150_000, [row]).tell(wide=False)
+    WritersReport("member a", 10, 1, 3.0, 150_000, [row]).print_for_people(wide=False)
     first, line, *rest = capsys.readouterr().out.splitlines()
     assert first.split() == titles.split()
     assert ("leases.c" in line, line.endswith("-manager"), len(line) <= width) == (True,) * 3

@@ -15,7 +15,7 @@ import pytest
 
 from etcdmaint import errors
 from etcdmaint.cli import app
-from etcdmaint.cli.exits import MEANINGS, ExitCode, code_for, one_line, sentence
+from etcdmaint.cli.exits import MEANINGS, ExitCode, exit_code_for, message_with_advice, one_line
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 
 from .commandline import CommandLine, one_sentence
@@ -242,14 +242,14 @@ def test_every_etcd_error_that_a_person_can_do_something_about_says_what() -> No
         errors.AuthNotEnabled,
         errors.PermissionDenied,
     ):
-        assert sentence(kind("it happened.")).startswith("it happened; ")
-    assert "--cacert" in sentence(errors.TLSFailed("x"))
-    assert "--etcd-address-map" in sentence(errors.MemberUnreachable("x"))
+        assert message_with_advice(kind("it happened.")).startswith("it happened; ")
+    assert "--cacert" in message_with_advice(errors.TLSFailed("x"))
+    assert "--etcd-address-map" in message_with_advice(errors.MemberUnreachable("x"))
 
 
 @pytest.mark.parametrize("observed", ["NotResponding", "ConnectionRefused"])
 def test_only_an_address_that_accepts_and_is_silent_may_need_more_time(observed) -> None:
-    told = sentence(errors.MemberUnreachable("x", unreachable_reason=observed))
+    told = message_with_advice(errors.MemberUnreachable("x", unreachable_reason=observed))
     assert ("--dial-timeout" in told) is (observed == "NotResponding")
 
 
@@ -272,7 +272,7 @@ def test_every_error_class_has_the_exit_code_that_scripts_rely_on() -> None:
 
     for kind in classes(EtcdmaintError):
         nearest = next((codes[each] for each in kind.__mro__ if each in codes), 1)
-        assert code_for(kind.__new__(kind)) == nearest, kind
+        assert exit_code_for(kind.__new__(kind)) == nearest, kind
 
 
 def test_what_came_from_outside_cannot_steer_the_terminal() -> None:

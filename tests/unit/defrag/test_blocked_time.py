@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.defrag.run import took
+from etcdmaint.cli.defrag.run import format_blocked_time
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.handlers.runtime.run_columns import blocked_column
@@ -26,7 +26,7 @@ def test_only_an_answered_call_gives_the_whole_time(takes, strikes, is_whole, te
     (row,) = state.rows
     assert state.defragmented == 1
     assert row.blocked_seconds < takes + 0.1
-    for shown in (blocked_column(state), took(row)):
+    for shown in (blocked_column(state), format_blocked_time(row)):
         assert shown == "40s" if is_whole else shown.startswith(">")
 
 

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.defrag.outcome import advise
+from etcdmaint.cli.defrag.outcome import print_run_advice
 from etcdmaint.defrag.record import RunOutcome, RunState
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import AuthenticationRequired, PermissionDenied, RPCTimeout
@@ -127,7 +127,7 @@ def test_it_asks_for_the_role_root(answer, rule, words, advice, monkeypatch, cap
     monkeypatch.setattr(PretendedClient, "hash_kv", AsyncMock(side_effect=answer("no")))
     scene, events = Scene(), []
     scene.event = lambda *told: events.append(told)
-    advise(result := scene.run(dry_run=True, rule=rule), rule, full=False, waited=False)
+    print_run_advice(result := scene.run(dry_run=True, rule=rule), rule, full=False, waited=False)
     assert (result.ending, words in result.state.message) == (RunOutcome.DONE, True)
     assert events == [("Warning" if advice else "Normal", "Complete", result.state.message)]
     assert advice in capsys.readouterr().err

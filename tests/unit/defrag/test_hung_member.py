@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.defrag.outcome import advise
+from etcdmaint.cli.defrag.outcome import print_run_advice
 from etcdmaint.defrag.record import RunOver
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.etcd.discovery import unreachable_error
@@ -29,7 +29,7 @@ def test_a_refusal_names_the_defragmentation_and_not_accept_down(backup, done, c
     scene.before(
         "refresh", lambda: block(scene, backup), when=lambda: scene.state.defragmented == done
     )
-    advise(result := scene.run(), DefragRule(), full=False, waited=False)
+    print_run_advice(result := scene.run(), DefragRule(), full=False, waited=False)
     told = capsys.readouterr().err
     assert (result.state.reason, result.state.defragmented) == ("DefragmentationInFlight", done)
     assert ("A backup is reading" in told, "--accept-down" in told) == (backup, False)

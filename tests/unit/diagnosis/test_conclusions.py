@@ -148,7 +148,7 @@ def test_what_objects_say_of_themselves_never_becomes_a_word_of_the_shell(
     found = diagnosed(full, alarms=FULL, live_bytes=60 * MIB, largest_groups=(hostile,))
     words = ["--namespace=`id`", "--writer=x;  rm -rf / $(id)", "--disposable", FLAGS]
     assert shlex.split(commands(found)[0])[-4:] == words
-    found.tell(wide=False)
+    found.print_for_people(wide=False)
     (printed,) = (line for line in capsys.readouterr().out.splitlines() if "storage purge" in line)
     assert shlex.split(printed)[-4:] == words, "as it is copied"
 

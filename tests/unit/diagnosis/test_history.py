@@ -127,7 +127,7 @@ def test_a_snapshot_can_wait_if_history_is_gone_already():
 def test_the_writer_of_a_calm_etcd_is_named_if_history_outweighs_live_data(capsys, size, live, old):
     facts = etcd(size, 90, live, old, most_history_groups=(REPORTS,))
     found = conclude(facts, 1.0)
-    found.tell(wide=False)
+    found.print_for_people(wide=False)
     assert found.state is FindingLevel.WORKS
     for text in (capsys.readouterr().out, render(found, facts, datetime.now(UTC), of_file=False)):
         assert bool(re.search("Old revisions of reports.*by warden", text)) is (old > live)

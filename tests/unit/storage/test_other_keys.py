@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.cli.storage.stored_object import Decoder
+from etcdmaint.cli.storage.stored_object import ValueDecoder
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import StorageStatistics
@@ -27,4 +27,4 @@ def test_scan_and_get_call_only_kubernetes_values_damaged(key, value, damaged):
     statistics = StorageStatistics(ObjectReader(KEYSPACE))
     statistics.add([objects.entry(key, value)])
     assert len(statistics.damaged) == sum(row.damaged for row in statistics) == damaged
-    assert bool(Decoder(KEYSPACE, None, False).decode(value, key).exit_code) == damaged
+    assert bool(ValueDecoder(KEYSPACE, None, False).decode(value, key).exit_code) == damaged

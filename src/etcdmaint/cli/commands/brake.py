@@ -24,13 +24,13 @@ from etcdmaint.cli.options import (
     KUBERNETES_OPTIONS,
     LABEL,
     TEXT,
-    Kubernetes,
-    Parsed,
-    grouped,
+    KubernetesOptions,
+    ParsedType,
+    option_group,
     output_option,
 )
-from etcdmaint.cli.progress import working
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.progress import show_activity
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.errors import InvalidInput, KubeError
 
@@ -62,7 +62,7 @@ class Brakes(console.CommandResult):
     brakes: list[BrakeRow]
     messages: list[str]
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print the messages, or a table of the brakes if there is no message."""
         for message in self.messages:
             console.print_line(message)
@@ -87,8 +87,8 @@ def _line(text: str) -> str:
 
 
 @click.command("brake")
-@click.argument("resource", type=Parsed("resource", resource_named), required=False)
-@grouped("kubernetes", Kubernetes, *KUBERNETES_OPTIONS)
+@click.argument("resource", type=ParsedType("resource", resource_named), required=False)
+@option_group("kubernetes", KubernetesOptions, *KUBERNETES_OPTIONS)
 @click.option("-n", "--namespace", type=LABEL, help="Deny only in this namespace.")
 @click.option(
     "--user",
@@ -102,7 +102,7 @@ def _line(text: str) -> str:
     "--for", "seconds", type=BRAKE_DURATION, default="1h", help="When the brake ends by itself."
 )
 @click.option(
-    "--reason", type=Parsed("text", _line), help="A sentence that a denied client gets to see."
+    "--reason", type=ParsedType("text", _line), help="A sentence that a denied client gets to see."
 )
 @click.option(
     "--lift", is_flag=True, help="Lift the brakes of RESOURCE that match the other flags."
@@ -117,7 +117,7 @@ def _line(text: str) -> str:
 @output_option()
 def brake(
     resource: tuple[str, str] | None,
-    kubernetes: Kubernetes,
+    kubernetes: KubernetesOptions,
     *,
     namespace: str | None,
     braked_user: str | None,
@@ -166,7 +166,7 @@ def brake(
                 return await _lift(api, request.scope, name, dry_run=dry_run)
             return await _set(api, request, kubernetes, dry_run=dry_run)
 
-    result = run(work())
+    result = run_until_signal(work())
     console.show(result, style)
     # Fail if the brake that was just set is not enforced. A mere list, without a RESOURCE, may show such
     # brakes.
@@ -222,7 +222,7 @@ async def _list(api: KubeApi) -> Brakes:
 
 
 async def _set(
-    api: KubeApi, request: BrakeRequest, kubernetes: Kubernetes, *, dry_run: bool
+    api: KubeApi, request: BrakeRequest, kubernetes: KubernetesOptions, *, dry_run: bool
 ) -> Brakes:
     """Store the brake, and wait until the API server enforces it. Also name other brakes on the resource."""
     from etcdmaint.cli.protection.braking import CONFIRM_SECONDS
@@ -254,7 +254,7 @@ async def _set(
             [_row(new, "DryRun")],
             [f"A brake would deny new {scope} until {new.until_rfc3339}. Nothing was changed."],
         )
-    with working("waiting until the API server enforces the brake"):
+    with show_activity("waiting until the API server enforces the brake"):
         confirmed = await is_in_force(
             api, new, SystemClock(), min(CONFIRM_SECONDS, request.seconds)
         )

@@ -24,7 +24,7 @@ from etcdmaint.cli.compression.options import (
 )
 from etcdmaint.cli.compression.rewriting import with_history
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.compression.policy import entries_with, entries_without
@@ -55,8 +55,8 @@ def disable(
     """
     from etcdmaint.cli.compression.downgrade import verify_cluster
     from etcdmaint.cli.compression.hosts import print_host_steps, warn_of_restarts
-    from etcdmaint.cli.compression.migration import Follower
-    from etcdmaint.cli.compression.plan import control_plane, file_of
+    from etcdmaint.cli.compression.migration import MigrationFollower
+    from etcdmaint.cli.compression.plan import control_plane, render_policy_file
     from etcdmaint.kube.api_servers.gateway_routes import served_resource
     from etcdmaint.rollout.plan import EVENTS
 
@@ -78,7 +78,7 @@ def disable(
                 )
             spec["resources"] = spec.get("resources", []) if resources else []
             for resource in resources:
-                selected = file_of(spec).policy.rule_for(*resource).compresses
+                selected = render_policy_file(spec).policy.rule_for(*resource).compresses
                 if not selected and await served_resource(plane.api, *resource) is None:
                     raise click.ClickException(
                         f"the policy does not compress {resource_display_name(*resource)}, and the API server does not serve it"
@@ -86,11 +86,11 @@ def disable(
                 spec["resources"] = entries_without(
                     spec["resources"], resource_display_name(*resource)
                 )
-                if file_of(spec).policy.rule_for(*resource).compresses:  # by a wildcard
+                if render_policy_file(spec).policy.rule_for(*resource).compresses:  # by a wildcard
                     spec["resources"] = entries_with(
                         spec["resources"], resource_display_name(*resource), "None"
                     )
-            file = file_of(spec)
+            file = render_policy_file(spec)
             await plane.show_effect(
                 existing or {}, file.policy, fleet, force=accept_growth, history=history
             )
@@ -103,13 +103,13 @@ def disable(
                 return ExitCode.DONE
             obj = await plane.objects.replace_spec(existing, spec)
             await print_host_steps(plane.api, file, fleet)
-            follower = Follower(plane, obj, history, accept_changes=accept_changes)
+            follower = MigrationFollower(plane, obj, history, accept_changes=accept_changes)
             await follower.follow_to_end()
             urls = [f"https://{each.address}" for each in fleet.servers]
             scope = replace(plane.scope, resources=resources)
             result = await verify_cluster(connection, scope, urls, [file.policy])
         unverified = [each for each in result.resources if not each.verified]
-        replace(result, resources=unverified).tell(wide=False)
+        replace(result, resources=unverified).print_for_people(wide=False)
         if any(each.resource == EVENTS for each in unverified):
             console.print_line("Events are not rewritten: run this again when they have expired.")
         if not result.verified:
@@ -117,4 +117,4 @@ def disable(
         follower.require_complete()
         return ExitCode.DONE
 
-    return run(work())
+    return run_until_signal(work())

@@ -25,7 +25,7 @@ from etcdmaint.cli.compression.options import (
 from etcdmaint.cli.compression.rewriting import with_history
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import TEXT
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.compression.policy import entries_with
@@ -62,8 +62,8 @@ def enable(
         print_host_steps,
         warn_of_restarts,
     )
-    from etcdmaint.cli.compression.migration import Follower
-    from etcdmaint.cli.compression.plan import control_plane, file_of
+    from etcdmaint.cli.compression.migration import MigrationFollower
+    from etcdmaint.cli.compression.plan import control_plane, render_policy_file
     from etcdmaint.kube.api_servers.gateway_routes import served_resource
 
     names = format_list(resource_display_name(*each) for each in resources)
@@ -86,10 +86,10 @@ def enable(
                 name = resource_display_name(*resource)
                 if await served_resource(plane.api, *resource) is None:
                     raise click.ClickException(f"the API server serves no {name}")
-                if min_size or not file_of(spec).policy.rule_for(*resource).compresses:
+                if min_size or not render_policy_file(spec).policy.rule_for(*resource).compresses:
                     entries = spec.get("resources") or ()
                     spec["resources"] = entries_with(entries, name, "Deflate", min_size)
-            policy_file = file_of(spec)
+            policy_file = render_policy_file(spec)
             await plane.show_effect(
                 existing or {}, policy_file.policy, fleet, force=accept_growth, history=history
             )
@@ -106,7 +106,7 @@ def enable(
             db_size_before = await file_size(connection)
             obj = await plane.objects.replace_spec(existing, spec)
             await print_host_steps(plane.api, policy_file, fleet)
-            await Follower(plane, obj, history, accept_changes=accept_changes).follow()
+            await MigrationFollower(plane, obj, history, accept_changes=accept_changes).follow()
             # Gateways, the proxies that compress for older API servers, have nothing left to do.
             if "gateway" in spec:
                 del spec["gateway"]
@@ -122,4 +122,4 @@ def enable(
         )
         return ExitCode.DONE
 
-    return run(work())
+    return run_until_signal(work())

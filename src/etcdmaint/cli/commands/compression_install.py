@@ -8,7 +8,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.compression.options import CompressionOptions, accept_growth, with_options
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 
@@ -38,17 +38,17 @@ def install(
     Every API server must be up and run Kubernetes 1.38 or later. A Lease lets one host restart at a time. If
     the API server does not become ready with the file, the old manifest is put back.
     """
-    from etcdmaint.cli.compression.installer import Installer
+    from etcdmaint.cli.compression.installer import PolicyInstaller
     from etcdmaint.cli.compression.plan import control_plane
 
     async def work() -> None:
         async with control_plane(connection, options) as plane:
-            installer = Installer(plane, options.manifest.absolute(), timeout, accept_growth)
+            installer = PolicyInstaller(plane, options.manifest.absolute(), timeout, accept_growth)
             if dry_run:
                 await installer.prepare()
                 console.print_line("Dry run: nothing was changed.")
             else:
                 await installer.install(yes=options.yes)
 
-    run(work())
+    run_until_signal(work())
     return ExitCode.DONE

@@ -9,7 +9,7 @@ from etcdmaint.cli.compression.object import file_size
 from etcdmaint.cli.compression.options import CompressionOptions, accept_changes, with_options
 from etcdmaint.cli.compression.rewriting import with_history
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.quantities import format_size
@@ -31,14 +31,14 @@ def migrate(
     again.
     """
     from etcdmaint.cli.compression.hosts import print_host_steps, warn_of_restarts
-    from etcdmaint.cli.compression.migration import Follower
-    from etcdmaint.cli.compression.plan import control_plane, file_of
+    from etcdmaint.cli.compression.migration import MigrationFollower
+    from etcdmaint.cli.compression.plan import control_plane, render_policy_file
 
     async def work() -> int:
         async with control_plane(connection, options) as plane:
             fleet = await plane.proven_fleet()
             existing = await plane.objects.require()
-            file = file_of(existing["spec"])
+            file = render_policy_file(existing["spec"])
             # The policy is decided already, and a migration stops before etcd is full.
             await plane.show_effect(existing, file.policy, fleet, force=True, history=history)
             warn_of_restarts(file, fleet)
@@ -48,9 +48,9 @@ def migrate(
             spec = {**existing["spec"], "migration": {"enabled": True}}
             obj = await plane.objects.replace_spec(existing, spec)
             await print_host_steps(plane.api, file, fleet)
-            await Follower(plane, obj, history, accept_changes=accept_changes).follow()
+            await MigrationFollower(plane, obj, history, accept_changes=accept_changes).follow()
         size = format_size(await file_size(connection))
         console.print_line(f"The migration is complete. etcd's file: {size}")
         return ExitCode.DONE
 
-    return run(work())
+    return run_until_signal(work())

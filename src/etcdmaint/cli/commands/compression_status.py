@@ -17,7 +17,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 
@@ -44,7 +44,7 @@ class CompressionResult(console.CommandResult):
     warnings: Sequence[str] = ()
     knows_policy: bool = field(default=True, metadata={"shown": False})
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print a line for each API server, and then the policy and the migration."""
         rows = [
             (
@@ -78,7 +78,7 @@ def status(connection: ConnectionOptions, style: str) -> int:
 
     Exits with 1 until all API servers have loaded the policy and the migration is complete.
     """
-    result = run(_read(connection))
+    result = run_until_signal(_read(connection))
     console.show(result, style)
     return ExitCode.FAILED if result.problems else ExitCode.DONE
 
@@ -91,7 +91,7 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
     from etcdmaint.api.compression import StorageCompressionStatus
     from etcdmaint.api.conditions import find_condition
     from etcdmaint.api.metadata import generation_of
-    from etcdmaint.cli.compression.plan import file_of
+    from etcdmaint.cli.compression.plan import render_policy_file
     from etcdmaint.compression.policy_selectors import format_selector
     from etcdmaint.rollout.servers.fleet import (
         BEHIND_GATEWAY,
@@ -107,7 +107,7 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         fleet = await read_api_servers(api)
         spec = obj.get("spec", {})
         reported = StorageCompressionStatus.from_object(obj)
-        policy = file_of(spec).policy
+        policy = render_policy_file(spec).policy
         # Whether `kubeadm upgrade` would keep the API servers' flags; None if that does not apply.
         upgrade = await survives_upgrade(api, fleet, policy)
     convergence = converged_condition(fleet, policy)

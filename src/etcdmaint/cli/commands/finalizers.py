@@ -25,11 +25,11 @@ from etcdmaint.cli.options import (
     LABEL,
     OBJECT,
     WAIT,
-    Kubernetes,
+    KubernetesOptions,
     ObjectName,
-    grouped,
+    option_group,
 )
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.clock import Clock, SystemClock
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
@@ -66,9 +66,9 @@ from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, LEASES, PODS, ObjectRef
     "A post-delete hook stops nothing, and acts only once the Deployment is deleted. "
     "The hook also deletes the Secrets that the release's connect Job has made.",
 )
-@grouped("kubernetes", Kubernetes, *KUBERNETES_OPTIONS)
+@option_group("kubernetes", KubernetesOptions, *KUBERNETES_OPTIONS)
 def finalizers(
-    kubernetes: Kubernetes,
+    kubernetes: KubernetesOptions,
     stop_deployment: ObjectName,
     lease: ObjectName,
     wait: float,
@@ -91,7 +91,7 @@ def finalizers(
                 api, SystemClock(), stop_deployment, lease, hook_job, namespaces or ("",), wait
             )
 
-    print_line(run(work()))
+    print_line(run_until_signal(work()))
 
 
 async def _uninstall(

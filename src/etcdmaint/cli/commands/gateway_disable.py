@@ -4,7 +4,7 @@ A *gateway* is a proxy between an API server and etcd that compresses values. Th
 which says what gateways compress, from the StorageCompressionConfiguration into etcd. A *frame* is a compressed
 value, and a *bare* value is uncompressed. The command can be interrupted at any time, and run again.
 
-`history` is the seconds of history that a compaction keeps. A `Scope` says which keys are read.
+`history` is the seconds of history that a compaction keeps. A `ScanOptions` says which keys are read.
 """
 
 from __future__ import annotations
@@ -19,22 +19,22 @@ from etcdmaint.cli import console
 from etcdmaint.cli.compaction.compacting import compact_until_now
 from etcdmaint.cli.compression.consent import ProposedRewrite
 from etcdmaint.cli.compression.gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
-from etcdmaint.cli.compression.gateway_object import GatewayObject, condition_of
+from etcdmaint.cli.compression.gateway_object import GatewayObject, convergence_condition
 from etcdmaint.cli.compression.object import RESOURCE, describe_other
 from etcdmaint.cli.compression.rewriting import (
     BARE,
     count_frames,
     gateway_policy,
-    scope_of,
+    rewrite_scan_options,
     with_history,
 )
 from etcdmaint.cli.compression.room_to_stop import require_room
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import (
-    Scope,
+    ScanOptions,
     encryption_config,
     reading_cluster,
 )
@@ -68,18 +68,18 @@ def disable(
     Gateways compress no encrypted values, but API servers of Kubernetes 1.38 may have. To find those and write
     them back too, give --encryption-config.
     """
-    scope = replace(scope_of(connection, *resources), chain=chain)
+    scope = replace(rewrite_scan_options(connection, *resources), chain=chain)
     names = [resource_display_name(*each) for each in dict.fromkeys(resources)]
     if any("," in name for name in names):
         raise click.UsageError("separate the resources by spaces, not by commas")
-    return run(_disable(connection, names, scope, history, yes))
+    return run_until_signal(_disable(connection, names, scope, history, yes))
 
 
 disable.params.append(encryption_config)
 
 
 async def _disable(
-    connection: ConnectionOptions, names: list[str], scope: Scope, history: float, yes: bool
+    connection: ConnectionOptions, names: list[str], scope: ScanOptions, history: float, yes: bool
 ) -> int:
     """Check the quota, ask, change the policy, rewrite the values, and compact. Return the exit code."""
     from etcdmaint.cli.source.apiserver import check_etcd
@@ -112,7 +112,7 @@ async def _disable(
         return ExitCode.DONE
     await _stop_gateways(connection, names, scope)
     result = await rewrite.run()
-    result.tell(wide=False)
+    result.print_for_people(wide=False)
     if result.damaged or not result.complete:
         console.print_note(
             f"compressed values of {listed} may be left: keep the API servers' flags"
@@ -127,7 +127,9 @@ async def _disable(
     return await _conclude(connection, names, replace(scope, resources=()))
 
 
-async def _stop_gateways(connection: ConnectionOptions, names: list[str], scope: Scope) -> None:
+async def _stop_gateways(
+    connection: ConnectionOptions, names: list[str], scope: ScanOptions
+) -> None:
     """Take the resources out of the object, if there is one, and out of the policy in etcd.
 
     Raises ClickException if another object would bring them back.
@@ -165,7 +167,7 @@ def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
     # `verified` has every resource in the gateways' policy, also the compressed ones.
     if status.gateways is None or set(names).isdisjoint(status.gateways.verified):
         return True
-    condition = condition_of(status)
+    condition = convergence_condition(status)
     if condition.get("reason") == "InvalidSpec":
         raise click.ClickException(
             f"correct the StorageCompressionConfiguration first: {condition['message']}"
@@ -174,7 +176,9 @@ def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
     return condition.get("reason") == "NoRoom"
 
 
-async def _conclude(connection: ConnectionOptions, names: list[str], everything: Scope) -> int:
+async def _conclude(
+    connection: ConnectionOptions, names: list[str], everything: ScanOptions
+) -> int:
     """Check that these resources have no compressed value, and print whether gateways are still needed.
 
     It removes each resource's mark in etcd, which says that it may have compressed values. Raises

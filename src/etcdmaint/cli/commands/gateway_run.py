@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import FILE, option, reworded
+from etcdmaint.cli.options import FILE, option, with_other_help
 from etcdmaint.cli.source.connection import CONNECTION_OPTIONS
 from etcdmaint.errors import InvalidInput
 from etcdmaint.event_loop import run_in_new_loop
@@ -26,7 +26,7 @@ _ETCD = ("cacert", "cert", "key", "etcd_address_map")
 _SOCKET = "unix://"
 
 _OPTIONS = (
-    reworded(
+    with_other_help(
         CONNECTION_OPTIONS[0],
         "Addresses of the members to relay to, separated by commas. A gateway uses no other member.",
     ),

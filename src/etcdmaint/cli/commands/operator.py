@@ -14,7 +14,7 @@ from etcdmaint.cli.options import (
     NAME,
     OBJECT,
     WAIT,
-    Parsed,
+    ParsedType,
     option,
 )
 from etcdmaint.event_loop import run_in_new_loop
@@ -109,7 +109,7 @@ _OPTIONS = (
     option(
         "--migration-object",
         "The one StorageCompressionConfiguration for which StorageVersionMigrations are created.",
-        type=Parsed(OBJECT.name, lambda text: str(OBJECT.read(text))),
+        type=ParsedType(OBJECT.name, lambda text: str(OBJECT.read(text))),
         metavar=OBJECT.name,
     ),
 )

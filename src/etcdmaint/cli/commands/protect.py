@@ -15,8 +15,8 @@ import click
 
 from etcdmaint.cli.defrag.options import with_limits
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import DURATION, Parsed
-from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, Source, SourceRule
+from etcdmaint.cli.options import DURATION, ParsedType
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, EtcdSource, SourceRule
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.errors import InvalidInput
 from etcdmaint.event_loop import run_in_new_loop
@@ -38,7 +38,7 @@ _SOURCE_RULE = SourceRule(
 
 
 @click.command("protect")
-@with_connection(ANY_RUNNING_ETCD - {Source.CONNECTION, Source.STATEFULSET}, _SOURCE_RULE)
+@with_connection(ANY_RUNNING_ETCD - {EtcdSource.CONNECTION, EtcdSource.STATEFULSET}, _SOURCE_RULE)
 @with_limits
 @click.option(
     "--keep",
@@ -64,7 +64,7 @@ _SOURCE_RULE = SourceRule(
 )
 @click.option(
     "--cluster-id",
-    type=Parsed("id", _cluster_id),
+    type=ParsedType("id", _cluster_id),
     metavar="ID",
     show_default="the etcd that answers at the start",
     help="The hexadecimal cluster ID of the etcd to protect. Any other is refused at the start.",

@@ -10,7 +10,7 @@ from etcdmaint.cli.options import output_option
 from etcdmaint.cli.storage.etcdctl_output import stored_value
 from etcdmaint.cli.storage.stored_object import (
     CODES_OF_VALUES,
-    Decoder,
+    ValueDecoder,
     input_name,
     show_decoded,
     with_decoder,
@@ -32,7 +32,11 @@ _HEX = "hex"
 )
 @output_option(*console.FORMATS, _RAW, _HEX)
 def decode(
-    given: tuple[bytes, bytes], decoder: Decoder, keep_frame: bool, style: str, exact: bool = False
+    given: tuple[bytes, bytes],
+    decoder: ValueDecoder,
+    keep_frame: bool,
+    style: str,
+    exact: bool = False,
 ) -> int:
     """Show the layers of a stored value (encryption, frame, object), and the object itself.
 

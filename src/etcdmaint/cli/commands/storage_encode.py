@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from etcdmaint.cli.options import output_option
-from etcdmaint.cli.storage.stored_object import Decoder, with_decoder, with_value
+from etcdmaint.cli.storage.stored_object import ValueDecoder, with_decoder, with_value
 from etcdmaint.compression import frame
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import InvalidInput
@@ -18,7 +18,7 @@ from etcdmaint.errors import InvalidInput
     "--frame", "framed", is_flag=True, help="Compress the object into a frame of KEP-6264."
 )
 @output_option("raw", "hex")
-def encode(given: tuple[bytes, bytes], decoder: Decoder, framed: bool, style: str) -> int:
+def encode(given: tuple[bytes, bytes], decoder: ValueDecoder, framed: bool, style: str) -> int:
     """Compress an object, encrypt it, or both, as an API server stores it.
 
     FILE contains the object's bytes. With --encryption-config, the first provider of the resource encrypts

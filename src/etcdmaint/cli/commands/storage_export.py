@@ -14,21 +14,21 @@ import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import LABEL, Parsed, grouped, option, output_option
-from etcdmaint.cli.progress import working
-from etcdmaint.cli.signals import run
-from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, Source
+from etcdmaint.cli.options import LABEL, ParsedType, option, option_group, output_option
+from etcdmaint.cli.progress import show_activity
+from etcdmaint.cli.signals import run_until_signal
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, EtcdSource
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.cli.source.scanning import (
-    ClusterReading,
-    Scope,
+    ClusterScan,
+    ScanOptions,
     encryption_config,
     limit_rate,
-    reading,
+    open_scan,
     storage_prefix,
 )
-from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, Decoder
+from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, ValueDecoder
 from etcdmaint.compression.resources import Location
 from etcdmaint.errors import InvalidInput
 from etcdmaint.objects.labels import LabelCondition, parse_selector
@@ -85,11 +85,11 @@ def _selection(
     )
 
 
-_with_selection = grouped(
+_with_selection = option_group(
     "selection",
     _selection,
     click.Argument(
-        ["targets"], nargs=-1, type=Parsed("type", _targets), metavar="[TYPE[/NAME]]..."
+        ["targets"], nargs=-1, type=ParsedType("type", _targets), metavar="[TYPE[/NAME]]..."
     ),
     click.Option(
         ["-n", "--namespace"],
@@ -104,14 +104,14 @@ _with_selection = grouped(
     ),
     click.Option(
         ["-l", "--selector"],
-        type=Parsed("selector", parse_selector),
+        type=ParsedType("selector", parse_selector),
         help="Export only objects with these labels, as in kubectl.",
     ),
     option(
         "--include",
         "Also export these, separated by commas: secrets (needs --output-dir), owned (by a controller), "
         "generated (by the cluster), finished (Jobs, Pods and workflow runs), terminating (being deleted).",
-        type=Parsed("list", _omissions),
+        type=ParsedType("list", _omissions),
         multiple=True,
     ),
     option(
@@ -125,13 +125,13 @@ _with_selection = grouped(
 @click.command(
     "export", epilog=f"{CODES_OF_VALUES}\n  14  nothing to export, or a named object was not found"
 )
-@with_connection(ANY_RUNNING_ETCD | {Source.FILE})
-@grouped("scope", Scope, storage_prefix, encryption_config, limit_rate)
+@with_connection(ANY_RUNNING_ETCD | {EtcdSource.FILE})
+@option_group("scope", ScanOptions, storage_prefix, encryption_config, limit_rate)
 @_with_selection
 @click.option(
     "--before-deletion",
     "deleted",
-    type=Parsed("TYPE/NAME", _one_object),
+    type=ParsedType("TYPE/NAME", _one_object),
     help="Export the state just before this object was deleted, such as namespace/shop.",
 )
 @click.option(
@@ -155,7 +155,7 @@ _with_selection = grouped(
 @output_option(console.YAML, console.JSON)
 def export(
     connection: ConnectionOptions,
-    scope: Scope,
+    scope: ScanOptions,
     selection: ExportSelection,
     deleted: Location | None,
     revision: int | None,
@@ -183,27 +183,27 @@ def export(
         # Each KMS v1 value takes a call to the plugin, so a scan skips them. An export decrypts only what it
         # selects.
         scope.chain.reads_kms_v1 = True
-    plaintext = Decoder(scope.keyspace, scope.chain, show_secrets=False).plaintext
+    plaintext = ValueDecoder(scope.keyspace, scope.chain, show_secrets=False).plaintext
     exported = Export(selection, scope.keyspace, plaintext)
     # The reader fills `exported`, and returns the revision at which it has read.
     reader = ExportReader(exported, plaintext, revision, deleted)
 
     async def read() -> int | None:
-        async with reading(connection, scope) as source:
-            if isinstance(source, ClusterReading):
+        async with open_scan(connection, scope) as source:
+            if isinstance(source, ClusterScan):
                 return await reader.read_cluster(source)
-            with working("checking the file for damage"):
+            with show_activity("checking the file for damage"):
                 damage = await asyncio.to_thread(source.file.damage)
             return None if damage and not force else await reader.read_file(source.file)
 
-    read_at = run(read())
+    read_at = run_until_signal(read())
     if read_at is None:
         console.print_note(
             "nothing was exported, because the file is damaged. --force exports what can be read; objects "
             "may then be missing, outdated or altered"
         )
         return ExitCode.CORRUPT
-    with working("adding what the objects depend on"):
+    with show_activity("adding what the objects depend on"):
         exported.finish()
     return _write(exported, read_at, folder, style, force=force)
 

@@ -16,13 +16,18 @@ import click
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
-from etcdmaint.cli.progress import working
-from etcdmaint.cli.signals import run
-from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, Source
+from etcdmaint.cli.progress import show_activity
+from etcdmaint.cli.signals import run_until_signal
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, EtcdSource
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.cli.source.file_input import opened
+from etcdmaint.cli.source.file_input import open_database
 from etcdmaint.cli.source.resource_names import resource_named
-from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, Decoder, show_decoded, with_decoder
+from etcdmaint.cli.storage.stored_object import (
+    CODES_OF_VALUES,
+    ValueDecoder,
+    show_decoded,
+    with_decoder,
+)
 from etcdmaint.compression.other_keys import only_looks_framed
 from etcdmaint.compression.resources import Location, printable_text
 from etcdmaint.compression.stored_value import ValueContent, examine
@@ -57,7 +62,7 @@ class Listing(console.CommandResult):
     items: list[Item]
     total: int
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print a line for each item."""
         console.print_rows(self.items, "name", "revision", "writes", "size", "form")
 
@@ -65,7 +70,7 @@ class Listing(console.CommandResult):
 @click.command("get", epilog=f"{CODES_OF_VALUES}\n  14  no such key in etcd")
 @click.argument("target", metavar="TYPE[/NAME]|KEY")
 @click.argument("name", default="")
-@with_connection(ANY_RUNNING_ETCD | {Source.FILE})
+@with_connection(ANY_RUNNING_ETCD | {EtcdSource.FILE})
 @click.option(
     "-n",
     "--namespace",
@@ -89,7 +94,7 @@ def get(
     target: str,
     name: str,
     namespace: str,
-    decoder: Decoder,
+    decoder: ValueDecoder,
     history: bool,
     raw: bool,
     style: str | None,
@@ -132,7 +137,7 @@ def get(
                 return 0
             return _show(entry, decoder, style)
 
-    return run(work())
+    return run_until_signal(work())
 
 
 @asynccontextmanager
@@ -144,7 +149,7 @@ async def _reader(connection: ConnectionOptions, key: bytes) -> AsyncIterator[Ke
         async with await connection.open() as cluster:
             yield await MemberKeyReader.find(cluster, key, connection.command_timeout)
         return
-    with opened(connection.file) as file:
+    with open_database(connection.file) as file:
         yield FileKeyReader(file)
 
 
@@ -186,7 +191,7 @@ def _missing(key: bytes, advice: str = "") -> int:
     return ExitCode.NO_SUCH_KEY
 
 
-def _show(entry: KeyValue, decoder: Decoder, style: str | None) -> int:
+def _show(entry: KeyValue, decoder: ValueDecoder, style: str | None) -> int:
     """Print the object, and return the exit code.
 
     The value's layers are printed too with -o table or wide, or if it is not an intact object.
@@ -219,7 +224,7 @@ async def _list(reader: KeyReader, prefix: bytes, namespace: str, style: str | N
     return 0
 
 
-async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str | None) -> int:
+async def _history(reader: KeyReader, key: bytes, decoder: ValueDecoder, style: str | None) -> int:
     """Show every revision of a key that is left, also of a deleted one."""
     from etcdmaint.cli.storage.key_reader import SearchLimitReached
 
@@ -229,7 +234,7 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
     # Says which revisions are left out. It is printed last, so that a long history does not hide it.
     gap = ""
     try:
-        with working("searching the history"):
+        with show_activity("searching the history"):
             async for kv in reader.revisions(key):
                 # A number is a revision that has deleted the key.
                 if isinstance(kv, int):

@@ -10,15 +10,15 @@ from click.core import ParameterSource
 
 from etcdmaint.cli import console
 from etcdmaint.cli.options import FILE, output_option
-from etcdmaint.cli.signals import run
-from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, READS_ETCD, Flags, Source, SourceRule
+from etcdmaint.cli.signals import run_until_signal
+from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, READS_ETCD, EtcdSource, Flags, SourceRule
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import (
-    Scope,
+    ScanOptions,
+    open_scan,
     print_nothing_found,
     read_policy,
-    reading,
-    watched,
+    show_scan_progress,
     with_scope,
 )
 from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES
@@ -38,7 +38,7 @@ def _source_rule(flags: Flags) -> SourceRule:
 
 
 @click.command("scan", epilog=CODES_OF_VALUES)
-@with_connection(ANY_RUNNING_ETCD | {Source.FILE}, _source_rule, kubernetes=True)
+@with_connection(ANY_RUNNING_ETCD | {EtcdSource.FILE}, _source_rule, kubernetes=True)
 @with_scope
 @click.option(
     "--policy",
@@ -79,7 +79,7 @@ def _source_rule(flags: Flags) -> SourceRule:
 @output_option(*console.FORMATS, _CSV)
 def scan(
     connection: ConnectionOptions,
-    scope: Scope,
+    scope: ScanOptions,
     policy_file: Path | None,
     top: int,
     history: bool,
@@ -109,13 +109,13 @@ def scan(
         raise InvalidInput("-o csv", "has only values and bytes by resource and form: use -o json")
     if from_apiserver:
         _refuse_others()
-        return run(_from_apiserver(connection, style))
+        return run_until_signal(_from_apiserver(connection, style))
     policy = read_policy(policy_file) if policy_file else None
 
     async def work() -> int:
         from etcdmaint.cli.storage.saved_scan import read_earlier
         from etcdmaint.cli.storage.scan_csv import print_csv
-        from etcdmaint.cli.storage.scan_report import Scanned, build_report
+        from etcdmaint.cli.storage.scan_report import ScanCounts, build_report
         from etcdmaint.storage.scan import ScanProgress
         from etcdmaint.storage.statistics import StorageStatistics, no_rule_for
 
@@ -132,21 +132,21 @@ def scan(
             if by != GroupBy.RESOURCE:
                 grouper.add(entries)
 
-        progress = ScanProgress(scope.spans)
+        progress = ScanProgress(scope.key_ranges)
         old_revisions = None
         fault = None
-        async with reading(connection, scope) as etcd:
-            async with watched(progress):
+        async with open_scan(connection, scope) as etcd:
+            async with show_scan_progress(progress):
                 await etcd.feed(progress, take)
             if history:
-                history_progress = ScanProgress(scope.spans)
+                history_progress = ScanProgress(scope.key_ranges)
                 try:
-                    async with watched(history_progress, "old revisions: "):
+                    async with show_scan_progress(history_progress, "old revisions: "):
                         old_revisions = await etcd.history(history_progress, grouper.group, top)
                 except EtcdmaintError as error:
                     # The scan may have taken an hour, so print its result first, and raise afterwards.
                     fault = error
-            scanned = Scanned(
+            scanned = ScanCounts(
                 progress, statistics, GroupBy(by), grouper.counts, old_revisions, earlier
             )
             report = await build_report(etcd, scope, scanned, redact=redact)
@@ -165,7 +165,7 @@ def scan(
             console.print_note(failure)
         return report.exit_code
 
-    return run(work())
+    return run_until_signal(work())
 
 
 def _refuse_others() -> None:

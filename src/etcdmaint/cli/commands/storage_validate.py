@@ -54,7 +54,7 @@ class Validation(console.CommandResult):
     problems: Sequence[Problem]
     warnings: Sequence[str]
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print a line for each problem and warning, and one more if the file is valid."""
         for problem in self.problems:
             console.print_line(f"{self.file}: {problem}")

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 from etcdmaint.cli.compaction.preconditions import state_before_round
 from etcdmaint.cli.console import CommandResult, print_line, print_note
-from etcdmaint.cli.exits import ExitCode, code_for, sentence
-from etcdmaint.cli.progress import working
+from etcdmaint.cli.exits import ExitCode, exit_code_for, message_with_advice
+from etcdmaint.cli.progress import show_activity
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_count, format_duration
@@ -35,7 +35,7 @@ class CompactResult(CommandResult):
     message: str
     revision: int
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print the message, on standard error if the round has failed."""
         (print_line if self.exit_code == ExitCode.DONE else print_note)(self.message)
 
@@ -76,7 +76,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
         result = _after_steps(result_of(finished_round, state), steps.compacted)
         # Under NOSPACE, the round itself has waited until the pages are free.
         if finished_round.revision and not (finished_round.error or finished_round.nospace):
-            with working(f"compacting to revision {finished_round.revision}"):
+            with show_activity(f"compacting to revision {finished_round.revision}"):
                 full = await _wait_until_freed(cluster, timeout)
             if full:
                 defrag = f"etcdmaint defrag --all {connection.flags}".strip()
@@ -202,9 +202,9 @@ def result_of(held: Round, state: ElectionState) -> CompactResult:
     reason = str(held.result)
     text = ""
     if held.error is not None:
-        code = code_for(held.error)
+        code = exit_code_for(held.error)
         reason = held.error.reason
-        text = sentence(held.error)
+        text = message_with_advice(held.error)
     elif held.store_was_restored:
         # etcd's revision is lower than when the round began.
         code = ExitCode.FAILED

@@ -11,7 +11,7 @@ import math
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from etcdmaint.cli.progress import working
+from etcdmaint.cli.progress import show_activity
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.decision import CompactionSpace, allowed_compaction
 from etcdmaint.compaction.steps.stepped import read_voter_history
@@ -134,7 +134,7 @@ class DiskCheck:
     async def live_values(self, cluster: ClusterClient) -> ValueSizes | None:
         """Return the values that the compaction leaves. The first call reads all of them."""
         if self._live is None:
-            with working("measuring what a compaction copies"):
+            with show_activity("measuring what a compaction copies"):
                 member, _ = await ask_any_voter(
                     cluster, lambda voter: voter.status(timeout=self._timeout)
                 )

@@ -23,9 +23,9 @@ from typing import Final
 
 from etcdmaint.cli.compaction.disk_check import DiskCheck
 from etcdmaint.cli.console import print_note
-from etcdmaint.cli.progress import working
+from etcdmaint.cli.progress import show_activity
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
+from etcdmaint.cli.source.scanning import ScanOptions, reading_cluster, show_scan_progress
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.compaction.steps.decision import CompactionAllowance, LimitedBy
@@ -102,7 +102,7 @@ async def compact_after(
     failures = 0
     with suppress(EtcdmaintError):
         await _warn_of_slow_steps(compaction, revision)
-    with working(lambda: f"compacting to revision {revision}: at {compaction.compacted}"):
+    with show_activity(lambda: f"compacting to revision {revision}: at {compaction.compacted}"):
         while True:
             compacted_before = compaction.compacted
             try:
@@ -344,7 +344,7 @@ class StepsBeforeRound:
         self._store.watch_writes()
         verdict = None
         try:
-            with working(lambda: f"compacting to revision {goal}: at {compaction.compacted}"):
+            with show_activity(lambda: f"compacting to revision {goal}: at {compaction.compacted}"):
                 verdict = await self._take_steps()
         except MembersDiffer:
             raise
@@ -454,7 +454,7 @@ class _Store:
     ) -> ValueSizes:
         """Scan etcd at both revisions, and return the values that a compaction between them can copy."""
         adjacent = AdjacentValues(compacted, revision)
-        scope = Scope(self._keyspace, bytes_per_second=self._bytes_per_second)
+        scope = ScanOptions(self._keyspace, bytes_per_second=self._bytes_per_second)
         for scan_revision, take in (
             (compacted, adjacent.add_compacted_keys),
             (revision, adjacent.take),
@@ -464,7 +464,7 @@ class _Store:
                 reading_cluster(
                     self._connection, scope, keys_only=scan_revision == compacted
                 ) as etcd,
-                watched(progress, "measuring what a compaction copies: "),
+                show_scan_progress(progress, "measuring what a compaction copies: "),
             ):
                 await etcd.scanner.feed(progress, take, exact=True)
         return await asyncio.to_thread(self._copied, adjacent, deleted_keys)

@@ -14,7 +14,7 @@ from functools import partial
 from etcdmaint.cli import console
 from etcdmaint.cli.compaction.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
+from etcdmaint.cli.source.scanning import ClusterScan, ScanOptions, show_scan_progress
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.etcd.types import KeyValue
@@ -29,8 +29,8 @@ from etcdmaint.storage.scan import ScanProgress
 
 def room_maker(
     connection: ConnectionOptions,
-    scope: Scope,
-    etcd: ClusterReading,
+    scope: ScanOptions,
+    etcd: ClusterScan,
     history: float,
     defragment: Callable[[], Awaitable[object]] | None,
 ) -> RoomMaker:
@@ -59,7 +59,7 @@ def _print_time_left(batches: int, seconds: float) -> None:
 
 
 async def measure_for_forecast(
-    connection: ConnectionOptions, scope: Scope, etcd: ClusterReading, work: Worklist
+    connection: ConnectionOptions, scope: ScanOptions, etcd: ClusterScan, work: Worklist
 ) -> QuotaUsage:
     """Measure etcd, and read the other keys if the forecast needs them. Raises EtcdmaintError."""
     sampler = ValueSizeSampler(SystemClock())
@@ -105,7 +105,7 @@ def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragm
 
 
 async def _feed(
-    etcd: ClusterReading, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
+    etcd: ClusterScan, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
 ) -> None:
-    async with watched(progress, "measuring what a compaction copies: "):
+    async with show_scan_progress(progress, "measuring what a compaction copies: "):
         await etcd.feed(progress, take)

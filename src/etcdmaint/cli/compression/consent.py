@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 from etcdmaint.cli import console
 from etcdmaint.cli.compression.defragment import defragment_members
-from etcdmaint.cli.compression.rewriting import Rewritten, find_values, rewrite_all
+from etcdmaint.cli.compression.rewriting import RewriteResult, find_values, rewrite_all
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import Scope, reading_cluster
+from etcdmaint.cli.source.scanning import ScanOptions, reading_cluster
 from etcdmaint.errors import EtcdmaintError
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class ProposedRewrite:
     """
 
     connection: ConnectionOptions
-    scope: Scope
+    scope: ScanOptions
     form: str
     history: float
     defragments: bool = False
@@ -66,7 +66,7 @@ class ProposedRewrite:
             forecast(defragments=False)
         return True
 
-    async def run(self) -> Rewritten:
+    async def run(self) -> RewriteResult:
         """Rewrite the values. Raises as `rewrite_all`."""
         return await rewrite_all(
             self.connection,

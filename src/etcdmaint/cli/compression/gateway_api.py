@@ -11,14 +11,14 @@ from typing import Final
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.errors import KubeError
 
 REQUEST_TIMEOUT: Final = 60.0
 """Seconds, as an API server's own limit. Requests wait while a kubelet delays its gateway's restart."""
 
 
-async def refuse_after_the_move(kubernetes: Kubernetes, command: str) -> None:
+async def refuse_after_the_move(kubernetes: KubernetesOptions, command: str) -> None:
     """Raise ClickException if the cluster has moved from gateways to API servers that compress.
 
     That is so if an API server has a compression file, also one that is down. An API server that does not

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.options import ObjectName, Parsed
+from etcdmaint.cli.options import ObjectName, ParsedType
 from etcdmaint.cli.source.resource_names import resource_named
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from etcdmaint.cli.source.connection import ConnectionOptions
     from etcdmaint.kube.client import Json, KubeApi
 
-RESOURCE = Parsed("resource", resource_named)
+RESOURCE = ParsedType("resource", resource_named)
 CONNECTION: Final = ObjectName("kube-system", "kube-etcd")
 """What `etcdmaint connect` creates."""
 

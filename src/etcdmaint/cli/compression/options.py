@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from etcdmaint.cli.options import FILE, grouped, option
+from etcdmaint.cli.options import FILE, option, option_group
 from etcdmaint.cli.source.scanning import encryption_config, limit_rate
 from etcdmaint.host.static_pods import MANIFESTS
 
@@ -26,7 +26,7 @@ class CompressionOptions:
     yes: bool
 
 
-with_options = grouped(
+with_options = option_group(
     "options",
     CompressionOptions,
     option(

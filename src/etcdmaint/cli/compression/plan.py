@@ -27,7 +27,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.compression.batching import measure_for_forecast, print_forecast
 from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.cli.source.apiserver import check_etcd
-from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
+from etcdmaint.cli.source.scanning import ScanOptions, reading_cluster, show_scan_progress
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.resources import Keyspace
@@ -70,7 +70,7 @@ class ControlPlane:
 
     connection: ConnectionOptions
     api: KubeApi
-    scope: Scope
+    scope: ScanOptions
 
     @property
     def objects(self) -> CompressionObject:
@@ -141,7 +141,10 @@ class ControlPlane:
                     row.pending.clear()
 
         progress = ScanProgress(work.spans) if work else plan.scan_of(resource)
-        async with reading_cluster(self.connection, self.scope) as etcd, watched(progress):
+        async with (
+            reading_cluster(self.connection, self.scope) as etcd,
+            show_scan_progress(progress),
+        ):
             await etcd.feed(progress, take)
         return plan.rows
 
@@ -170,7 +173,7 @@ class ControlPlane:
             if not (is_first_rollout and policy.rule_for(*group_and_plural(name)).compresses)
         }
         settled = unchanged_min_sizes(status.min_sizes, policy)
-        work = Worklist(self.scope.below_prefix.spans)
+        work = Worklist(self.scope.below_prefix.key_ranges)
         rows = await self.plan(
             policy,
             framed.union(status.compressed),
@@ -231,7 +234,7 @@ async def control_plane(
 ) -> AsyncIterator[ControlPlane]:
     """Open the Kubernetes API. Without --encryption-config, use the keys of this host's API server."""
     keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
-    scope = Scope(keyspace, (), options.bytes_per_second, options.chain)
+    scope = ScanOptions(keyspace, (), options.bytes_per_second, options.chain)
     with ExitStack() as stack:
         if scope.chain is None and (chain := _keys_of_host(options.manifest)):
             scope = replace(scope, chain=stack.enter_context(closing(chain)))
@@ -255,7 +258,7 @@ def _keys_of_host(manifest: Path) -> EncryptionChain | None:
     return EncryptionChain(EncryptionConfiguration.read(path))
 
 
-def file_of(spec: Json) -> PolicyFile:
+def render_policy_file(spec: Json) -> PolicyFile:
     """Render the file of a spec. Raises ClickException where no API server would load it."""
     file = render_policy(parse(StorageCompressionSpec, spec))
     # A valid policy can still have a field that no released API server knows.

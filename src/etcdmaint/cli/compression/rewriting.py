@@ -18,7 +18,12 @@ import click
 from etcdmaint.cli import console
 from etcdmaint.cli.options import DURATION
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import ClusterReading, Scope, reading_cluster, watched
+from etcdmaint.cli.source.scanning import (
+    ClusterScan,
+    ScanOptions,
+    reading_cluster,
+    show_scan_progress,
+)
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EncryptionKeyMissing, EtcdError, InvalidInput
 from etcdmaint.quantities import format_count
@@ -48,7 +53,7 @@ with_history = click.option(
 
 
 @dataclass(frozen=True, slots=True)
-class Rewritten(console.CommandResult):
+class RewriteResult(console.CommandResult):
     """How many values were written, and which cannot be read; `complete` if none is left in the old form.
 
     `unopened` values are encrypted and could not be checked or converted. `newer` values are intact, and
@@ -64,7 +69,7 @@ class Rewritten(console.CommandResult):
     unopened_keys: Sequence[UnopenedKey] = ()
     newer: int = 0
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print the keys that could not be converted, and how many values were written."""
         for key in self.unreadable:
             console.print_line(f"{key} cannot be read: it stays as it is")
@@ -95,14 +100,14 @@ class Rewritten(console.CommandResult):
 
 async def rewrite_all(
     connection: ConnectionOptions,
-    scope: Scope,
+    scope: ScanOptions,
     form: str,
     *,
     encrypted: bool,
     history: float,
     defragment: Callable[[], Awaitable[object]] | None,
     found: RewritePass | None,
-) -> Rewritten:
+) -> RewriteResult:
     """Rewrite until a pass finds nothing left to write, five times at most. Raises EtcdError.
 
     With `encrypted`, or with keys in `scope`, it also looks for frames in encrypted values. Only API servers
@@ -140,7 +145,7 @@ async def rewrite_all(
             if complete:
                 break
         await request_audit(etcd.cluster, scope, has_written=bool(written))
-    return Rewritten(
+    return RewriteResult(
         form,
         written,
         report.damaged,
@@ -153,7 +158,7 @@ async def rewrite_all(
 
 
 async def find_values(
-    scope: Scope, etcd: ClusterReading, form: str, *, encrypted: bool
+    scope: ScanOptions, etcd: ClusterScan, form: str, *, encrypted: bool
 ) -> RewritePass:
     """Scan etcd, and return one pass with the values to write. Raises as `rewrite_all`."""
     from etcdmaint.rollout.rewrite.in_etcd import RewritePass
@@ -162,8 +167,8 @@ async def find_values(
     goal = await _goal(scope, etcd.cluster, form)
     if encrypted or scope.chain:
         goal = replace(goal, chain_for=partial(_chain_for, scope))
-    progress = ScanProgress(scope.below_prefix.spans)
-    async with watched(progress):
+    progress = ScanProgress(scope.below_prefix.key_ranges)
+    async with show_scan_progress(progress):
         return await RewritePass.scan(etcd.scanner, progress, goal)
 
 
@@ -174,7 +179,7 @@ def _progress_of(found: RewritePass, total: int) -> str:
     )
 
 
-async def request_audit(cluster: ClusterClient, scope: Scope, *, has_written: bool) -> None:
+async def request_audit(cluster: ClusterClient, scope: ScanOptions, *, has_written: bool) -> None:
     """Note in etcd that a rewrite has ended, so that the operator audits the stored values again.
 
     A failure is only printed, because it merely delays the operator's status.
@@ -191,19 +196,19 @@ async def request_audit(cluster: ClusterClient, scope: Scope, *, has_written: bo
         console.print_note(f"the operator shows the result only after its next audit: {error}")
 
 
-async def count_frames(scope: Scope, etcd: ClusterReading) -> FrameCount:
+async def count_frames(scope: ScanOptions, etcd: ClusterScan) -> FrameCount:
     """Count the compressed values, also inside the encryption if `scope` has keys. Raises EtcdError."""
     from etcdmaint.storage.frames.count import FrameCount
     from etcdmaint.storage.scan import ScanProgress
 
     count = FrameCount(scope.keyspace, partial(_chain_for, scope) if scope.chain else None)
-    progress = ScanProgress(scope.below_prefix.spans)
-    async with watched(progress):
+    progress = ScanProgress(scope.below_prefix.key_ranges)
+    async with show_scan_progress(progress):
         await etcd.feed(progress, count.add)
     return count
 
 
-def _chain_for(scope: Scope, key: bytes) -> ResourceChain:
+def _chain_for(scope: ScanOptions, key: bytes) -> ResourceChain:
     """Return the encryption keys for the value of this key. Raises EncryptionKeyMissing without any."""
     if scope.chain is None:
         raise EncryptionKeyMissing("no --encryption-config was given")
@@ -211,7 +216,9 @@ def _chain_for(scope: Scope, key: bytes) -> ResourceChain:
     return scope.chain.for_stored_resource(*(scope.keyspace.resource(key) or ("*", "*")))
 
 
-async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayPolicy, Compare]:
+async def gateway_policy(
+    scope: ScanOptions, cluster: ClusterClient
+) -> tuple[GatewayPolicy, Compare]:
     """Return the gateways' policy in etcd, and a transaction's condition that it is still the same.
 
     If etcd has none, the policy selects nothing.
@@ -228,7 +235,7 @@ async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayP
     return GatewayPolicy.parse(kv.value), Compare.mod_revision(key, kv.mod_revision)
 
 
-async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> RewriteGoal:
+async def _goal(scope: ScanOptions, cluster: ClusterClient, form: str) -> RewriteGoal:
     """Return what values have to become. Raises InvalidInput if no policy lets frames be written."""
     from etcdmaint.compression.gateway_policy import gateway_transformers
     from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal
@@ -247,9 +254,9 @@ async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> RewriteGoal:
     )
 
 
-def scope_of(
+def rewrite_scan_options(
     connection: ConnectionOptions, resource: tuple[str, str], *others: tuple[str, str]
-) -> Scope:
+) -> ScanOptions:
     """Return a scope of only these resources, with the default read rate of `storage rewrite`."""
     keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
-    return Scope(keyspace, (resource, *others), bytes_per_second=DEFAULT_BYTES_PER_SECOND)
+    return ScanOptions(keyspace, (resource, *others), bytes_per_second=DEFAULT_BYTES_PER_SECOND)

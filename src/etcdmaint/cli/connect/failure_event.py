@@ -13,7 +13,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import one_line
-from etcdmaint.cli.signals import run
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import EtcdmaintError, InvalidInput
@@ -29,7 +29,7 @@ def event_on_failure(connection: ConnectionOptions, namespace: str, name: str) -
         yield
     except (EtcdmaintError, click.ClickException) as error:
         try:
-            run(_post(connection, ObjectRef(ETCD_CONNECTIONS, namespace, name), error))
+            run_until_signal(_post(connection, ObjectRef(ETCD_CONNECTIONS, namespace, name), error))
         except (EtcdmaintError, click.ClickException) as refusal:
             console.print_note(f"warning: no Event records the following failure: {refusal}")
         raise

@@ -13,7 +13,7 @@ from datetime import timedelta
 
 from etcdmaint.chart.writes import retry_on_conflict
 from etcdmaint.cli import console
-from etcdmaint.cli.connect.measure import Measurement, measure
+from etcdmaint.cli.connect.measure import HostMeasurement, measure_this_host
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import EtcdError, KubeError
 from etcdmaint.etcd.cluster import ClusterClient
@@ -41,24 +41,28 @@ _TAKEN_PER_HEAP_BYTE = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Survey:
+class HostSurvey:
     """The IDs of the members of one etcd, and the measurement of the one on this host."""
 
     member_ids: frozenset[str]
-    measurement: Measurement | None = None
+    measurement: HostMeasurement | None = None
 
 
-async def survey(connection: ConnectionOptions, cluster: ClusterClient) -> Survey:
+async def survey_this_host(connection: ConnectionOptions, cluster: ClusterClient) -> HostSurvey:
     """List the members, and measure this host unless that is turned off."""
     member_ids = frozenset(format_id(member.id) for member in cluster.members)
     try:
-        return Survey(member_ids, None if _is_off() else await measure(connection, cluster))
+        return HostSurvey(
+            member_ids, None if _is_off() else await measure_this_host(connection, cluster)
+        )
     except (EtcdError, OSError, ValueError) as error:
         console.print_note(f"warning: this host is not measured: {error}")
-        return Survey(member_ids)
+        return HostSurvey(member_ids)
 
 
-async def record_hosts(api: KubeApi, surveys: Mapping[str, Survey]) -> MemberRecordsByConnection:
+async def record_hosts(
+    api: KubeApi, surveys: Mapping[str, HostSurvey]
+) -> MemberRecordsByConnection:
     """Store the surveys, which are given by their connection's name. Return the records that are in force."""
     records: MemberRecordsByConnection = {}
 
@@ -98,7 +102,7 @@ def _is_off() -> bool:
     return os.environ.get(SWITCH) == "off"
 
 
-def _updated(members: Mapping[str, MemberRecord], found: Survey) -> dict[str, MemberRecord]:
+def _updated(members: Mapping[str, MemberRecord], found: HostSurvey) -> dict[str, MemberRecord]:
     """Return the records of one etcd with this host's, and without those of members that are gone."""
     kept = {key: record for key, record in members.items() if key in found.member_ids}
     if measured := found.measurement:
@@ -107,7 +111,7 @@ def _updated(members: Mapping[str, MemberRecord], found: Survey) -> dict[str, Me
     return kept
 
 
-def _in_force(old: MemberRecord, measured: Measurement) -> MemberRecord:
+def _in_force(old: MemberRecord, measured: HostMeasurement) -> MemberRecord:
     """Choose between a member's earlier record and its new one."""
     new = measured.record
     # A volume that was not measured this time stays, unless the member's data has moved.
@@ -134,7 +138,7 @@ def _is_shrunk_by_burst(old: MemberRecord, new: MemberRecord) -> bool:
     return 0 < max(losses) <= _TAKEN_PER_HEAP_BYTE * growth
 
 
-def _print_sizes(name: str, measured: Measurement, record: MemberRecord) -> None:
+def _print_sizes(name: str, measured: HostMeasurement, record: MemberRecord) -> None:
     sizes = f"{name}: member {measured.member} can have {format_size(record.memory)} of memory"
     if record.volume:
         sizes += f", and {format_size(record.volume.bytes)} in {record.volume.data_dir}"

@@ -34,7 +34,7 @@ _KUBESPRAY_SMALL_HOST = 4096 << 20
 
 
 @dataclass(frozen=True, slots=True)
-class Measurement:
+class HostMeasurement:
     """The room of this host's member. `data_dir` is its folder, also if that could not be measured."""
 
     member: Member
@@ -42,9 +42,11 @@ class Measurement:
     data_dir: str | None
 
 
-async def measure(connection: ConnectionOptions, cluster: ClusterClient) -> Measurement | None:
+async def measure_this_host(
+    connection: ConnectionOptions, cluster: ClusterClient
+) -> HostMeasurement | None:
     """Measure this host; None if no member of the cluster is known to run on it. Raises EtcdError, OSError."""
-    place = connection.place
+    place = connection.host_profile
     configured = place.cluster_at(connection.target.seeds) if place else None
     if not (place and configured and (setup := configured.setup)):
         return None
@@ -75,7 +77,7 @@ async def measure(connection: ConnectionOptions, cluster: ClusterClient) -> Meas
         snapshot_count=setup.snapshot_count,
         volume=volume,
     )
-    return Measurement(member, record, str(setup.data_dir) if setup.data_dir else None)
+    return HostMeasurement(member, record, str(setup.data_dir) if setup.data_dir else None)
 
 
 def _own_member(

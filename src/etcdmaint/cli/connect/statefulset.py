@@ -17,7 +17,7 @@ from etcdmaint.api.objects import nested_mapping
 from etcdmaint.chart.fields import field_managers
 from etcdmaint.chart.writes import read_live_object
 from etcdmaint.cli import console
-from etcdmaint.cli.connect.store import store
+from etcdmaint.cli.connect.store import create_or_update
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.statefulset import EtcdInPods
 from etcdmaint.clock import SystemClock
@@ -215,7 +215,7 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
             spec["volumeSize"] = before["spec"]["volumeSize"]
     for each in objects:
         try:
-            await store(api, each, given=given)
+            await create_or_update(api, each, given=given)
         except NotFound:
             fault = f"this Kubernetes API has no kind {each['kind']}: install the chart first"
             raise click.ClickException(fault) from None

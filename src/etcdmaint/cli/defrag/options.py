@@ -23,8 +23,8 @@ from etcdmaint.cli.options import (
     VERSION,
     VOLUME_SIZE,
     Command,
-    grouped,
     option,
+    option_group,
 )
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_size
@@ -167,7 +167,7 @@ def with_run_options(
         ),
     )
     default = {"default": quota_usage_above} if quota_usage_above else {}
-    return grouped(
+    return option_group(
         "options",
         _options,
         *(member_options if choice else ()),
@@ -241,7 +241,7 @@ def with_limits(command: Command) -> Command:
         return {name: value for name, value in values.items() if value is not None}
 
     options = (each for each in _OPTIONS if each.name in _LIMITS)
-    return grouped("limits", given, _MEMORY_SIZE, _SNAPSHOT_COUNT, *options)(command)
+    return option_group("limits", given, _MEMORY_SIZE, _SNAPSHOT_COUNT, *options)(command)
 
 
 def _options(

@@ -15,9 +15,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, RunPhase
-from etcdmaint.cli.console import CommandResult, document_of, print_line, print_note, print_table
+from etcdmaint.cli.console import CommandResult, print_line, print_note, print_table, to_json_data
 from etcdmaint.cli.defrag.refusals import BREAK_LOCK, next_step
-from etcdmaint.cli.defrag.run import took
+from etcdmaint.cli.defrag.run import format_blocked_time
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.source_flag_advice import another_user_advice, is_source_flag
 from etcdmaint.defrag.notes import NoteReason
@@ -37,7 +37,7 @@ from etcdmaint.health.defragmenting import DEFRAGMENTING
 from etcdmaint.quantities import format_part_of_whole, format_size
 
 
-def for_wrong_name(message: str, step: str) -> tuple[str, str]:
+def adapt_certificate_advice(message: str, step: str) -> tuple[str, str]:
     """Adapt a message and its next step to the command's flags, if a certificate lacks the address.
 
     Both are returned unchanged for any other fault.
@@ -109,7 +109,7 @@ class DefragResult(CommandResult):
         document = {
             "exitCode": CODES[ending],
             "ending": ending.value,
-            **document_of(state),
+            **to_json_data(state),
             "reason": REASONS.get(ending, state.reason),
             "notes": list(state.note_texts),
             "defragmented": state.defragmented,
@@ -121,23 +121,23 @@ class DefragResult(CommandResult):
             del row["keysExpireAt"]  # only the run of a policy skips the leader
         return document
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print a table of the members, and what was reclaimed."""
         on_terminal = sys.stdout.isatty()
         if on_terminal and self.run.state.rows and not self.run.state.dry_run:
             print_line()
-        # `advise` prints the notes about an alarm that is still armed, so do not print them twice.
+        # `print_run_advice` prints the notes about an alarm that is still armed, so do not print them twice.
         advised = on_terminal and self.run.ending is RunOutcome.ALARM_LEFT
         self.tell_except([self.run.state.alarm_notes] if advised else [], wide=wide)
 
     def tell_except(self, known: Collection[str], *, wide: bool, table: bool = True) -> None:
-        """Print as `tell` does, but without the `known` notes, which the user has read already."""
+        """Print as `print_for_people` does, but without the `known` notes, which the user has read already."""
         state = self.run.state
         if state.rows and table:
             members = sorted(state.rows, key=lambda row: row.name)
             columns = _DRY_COLUMNS if state.dry_run else _COLUMNS
             if sys.stdout.isatty() and not wide and _none_is_due(members):
-                # Leave out each member's message: `advise` compares the sizes with the rule, once for all.
+                # Leave out each member's message: `print_run_advice` compares the sizes with the rule, once for all.
                 members = [replace(row, message="") for row in members]
             print_table(
                 (*columns, "ID", "QUOTA") if wide else columns,
@@ -185,7 +185,7 @@ def _outcome_cells(row: MemberRow, *, wide: bool) -> list[str]:
     return [
         row.outcome.value,
         *sizes,
-        "" if row.outcome is MemberOutcome.SKIPPED else took(row),
+        "" if row.outcome is MemberOutcome.SKIPPED else format_blocked_time(row),
         why,
     ]
 
@@ -205,7 +205,7 @@ def _why(row: MemberRow) -> str:
     return ": ".join(filter(None, (row.reason, row.message)))
 
 
-def advise(result: RunResult, rule: DefragRule, *, full: bool, waited: bool) -> None:
+def print_run_advice(result: RunResult, rule: DefragRule, *, full: bool, waited: bool) -> None:
     """Say on standard error why the run did not succeed and what to do, or why no member was defragmented.
 
     `full`: NOSPACE was armed when the run began. `waited`: it had --wait.
@@ -249,7 +249,7 @@ def _describe_trouble(result: RunResult, *, waited: bool) -> str:
     elif state.reason == PermissionDenied.reason:
         advice = f"or {another_user_advice()}"  # The message begins with the role.
     # This changes both only if a member's certificate lacks its address.
-    text, advice = for_wrong_name(text, advice)
+    text, advice = adapt_certificate_advice(text, advice)
     return f"{text.rstrip('.')}; {advice}" if advice else text
 
 

@@ -87,7 +87,7 @@ class TerminalRun:
     async def finish(self, work: Coroutine[Any, Any, T]) -> T | None:
         """Do the work and show its progress; None if a second Ctrl-C ended it."""
         async with self._progress.shown():
-            return await signals.finish(work, self._stop, self._leave)
+            return await signals.finish_at_safe_point(work, self._stop, self._leave)
 
     def _stop(self) -> None:
         """Handle the first Ctrl-C: ask the run to stop after the current member."""
@@ -124,7 +124,7 @@ class TerminalRun:
         """
         if self._connection.pods is not None:
             return await self._connection.pods.probes(member, cluster.members)
-        if self._connection.place is not None:
+        if self._connection.host_profile is not None:
             return self._connection.host_probes
         local_probes = read_probes([url for each in cluster.members for url in each.client_urls])
         if local_probes.liveness_probes is not None or self._connection.object_name is None:
@@ -225,7 +225,7 @@ class TerminalRun:
         return f"{member}: {rough_duration(elapsed)} of about {rough_duration(expected)}; {_next_action(turn)}"
 
 
-def took(row: MemberRow) -> str:
+def format_blocked_time(row: MemberRow) -> str:
     """Return how long a member's defragmentation blocked it, or "" if unknown. `>` marks a lower bound."""
     if row.blocked_seconds is None:
         return ""
@@ -257,7 +257,7 @@ def _next_action(turn: MemberTurn) -> str:
 def _describe_end(row: MemberRow) -> str:
     if row.outcome is not MemberOutcome.DEFRAGMENTED:
         return f"{row.name}: {row.outcome}, {row.reason}: {row.message}".rstrip(": ")
-    seconds = f" in {took(row)}" if took(row) else ""
+    seconds = f" in {format_blocked_time(row)}" if format_blocked_time(row) else ""
     if row.db_size_before is None or row.db_size_after is None:
         return f"{row.name}: defragmented{seconds}; its size is not known yet"
     return (

@@ -47,7 +47,7 @@ class ClusterReport(ClusterSummary, CommandResult):
         values = {each.name: getattr(summary, each.name) for each in fields(summary)}
         return replace(cls(**values), forecast=forecast)
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print a line for each member, and then sentences about the whole cluster."""
         armed = set(chain(self.alarms, *(member.alarms for member in self.members)))
         is_full = AlarmKind.NOSPACE in armed
@@ -119,7 +119,7 @@ class ClusterReport(ClusterSummary, CommandResult):
         return f"The lock of this cluster is held by {format_holder(lock.holder)}{run_name}{since}{busy}."
 
 
-async def survey(connection: ConnectionOptions) -> ClusterReport:
+async def survey_members(connection: ConnectionOptions) -> ClusterReport:
     """Ask all members at once; each question takes at most --command-timeout."""
     timeout = connection.command_timeout
     quota = connection.target.quota_bytes

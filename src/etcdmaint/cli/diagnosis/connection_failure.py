@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.exits import cause, code_for, sentence
+from etcdmaint.cli.exits import exit_code_for, message_with_advice, unwrap_exception_group
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 
 _IS_SHOWN = "etcdmaint.result_is_shown"
@@ -31,7 +31,7 @@ def with_failure_document(command: Callable[..., int], **fields: str) -> Callabl
         try:
             return command(*arguments, style=style, **keywords)
         except (EtcdmaintError, ExceptionGroup) as raised:
-            error = cause(raised)
+            error = unwrap_exception_group(raised)
             is_shown = _IS_SHOWN in click.get_current_context().meta
             is_wanted = style in (console.JSON, console.YAML) and not is_shown
             if (
@@ -40,9 +40,9 @@ def with_failure_document(command: Callable[..., int], **fields: str) -> Callabl
                 and not isinstance(error, InvalidInput)
             ):
                 failure = {
-                    "exitCode": int(code_for(error)),
+                    "exitCode": int(exit_code_for(error)),
                     "reason": error.reason,
-                    "message": sentence(error),
+                    "message": message_with_advice(error),
                 }
                 console.print_document(fields | failure, style)
             raise

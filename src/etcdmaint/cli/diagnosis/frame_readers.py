@@ -36,7 +36,7 @@ _DECODE_ERRORS: Final = re.compile(
 )
 
 
-async def with_readers(
+async def with_frame_reader_faults(
     connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace, facts: DiagnosisFacts
 ) -> DiagnosisFacts:
     """Return `facts`, with which API server cannot read the frames in etcd, or why that is not known."""

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.conclusions import findings_of
@@ -23,7 +23,7 @@ from etcdmaint.health.identity import ClusterIdentity, identity_of
 DEFAULT_KUBECONFIG = "~/.kube/config"
 
 
-async def with_identity(
+async def with_cluster_identity(
     connection: ConnectionOptions, keyspace: Keyspace, facts: DiagnosisFacts
 ) -> DiagnosisFacts:
     """Return `facts` with the identity. Ask an API server only if the plan depends on the answer.
@@ -78,7 +78,7 @@ async def _read_identity(connection: ConnectionOptions, keyspace: Keyspace) -> C
         return identity_of(await why_not_proven_own_etcd(etcd, api, prefix, timeout=timeout))
 
 
-def _default_without_login() -> Kubernetes | None:
+def _default_without_login() -> KubernetesOptions | None:
     """Return the default kubeconfig, which a pasted command would use.
 
     Return None if there is none, or if it runs a credential plugin, which may open a browser.
@@ -88,7 +88,7 @@ def _default_without_login() -> Kubernetes | None:
     if (path := _default_kubeconfig()) is None:
         return None
     user = read_context([path]).user
-    return None if user.plugin or user.auth_provider else Kubernetes(str(path))
+    return None if user.plugin or user.auth_provider else KubernetesOptions(str(path))
 
 
 def _kubectl_differs(connection: ConnectionOptions) -> bool:

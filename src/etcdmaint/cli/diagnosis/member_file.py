@@ -1,6 +1,6 @@
 """Decides when `diagnose` reads the database file of this host's member, and finds that file.
 
-An etcd that is down or keeps exiting cannot be measured, but its file can. `connection.place` is the *host
+An etcd that is down or keeps exiting cannot be measured, but its file can. `connection.host_profile` is the *host
 profile*: what an installer such as kubeadm or k3s has configured on this host. It gives the file's path and the
 quota.
 """
@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import Scope
+from etcdmaint.cli.source.scanning import ScanOptions
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.file_examination import facts_of_member
 from etcdmaint.errors import EtcdError, EtcdmaintError
@@ -33,14 +33,14 @@ _GONE = (UnreachableReason.REFUSED, UnreachableReason.CLOSED)
 
 def host_cluster(connection: ConnectionOptions) -> HostCluster | None:
     """Return what the host's files say of the etcd that is meant. None without a host profile."""
-    profile = connection.place
+    profile = connection.host_profile
     seeds = connection.target.seeds
     if profile is None:
         return None
     return profile.cluster_at(seeds) if seeds else profile.cluster
 
 
-def database_of(connection: ConnectionOptions) -> Path | None:
+def local_member_database(connection: ConnectionOptions) -> Path | None:
     """Return the file of this host's member; None if it has none, or --endpoints lead elsewhere."""
     cluster = host_cluster(connection)
     if cluster is None or cluster.data_dir is None:
@@ -82,8 +82,8 @@ async def noting_exits(cluster: ClusterClient, exited: set[int]) -> AsyncIterato
 def exits_when_full(connection: ConnectionOptions) -> bool:
     """Return whether this host's etcd exits together with the controllers, which a full etcd makes exit."""
     return (
-        connection.place is not None
-        and INSTALLERS[connection.place.profile].etcd_in_controller_process
+        connection.host_profile is not None
+        and INSTALLERS[connection.host_profile.profile].etcd_in_controller_process
     )
 
 
@@ -97,7 +97,7 @@ def does_not_stay_up(
     the size of the current keys and values, if they were counted.
     """
     # Only a host profile leads to the file.
-    if connection.place is None:
+    if connection.host_profile is None:
         return False
     if exits_when_full(connection):
         # Even if etcd was measured, a plan that needs a running etcd would not get to its end.
@@ -109,7 +109,7 @@ def does_not_stay_up(
 
 
 async def examine_member(
-    database: Path, scope: Scope, quota: int | None, *, by_namespace: bool
+    database: Path, scope: ScanOptions, quota: int | None, *, by_namespace: bool
 ) -> DiagnosisFacts:
     """Read the member's file in a thread, and return its facts. Raises InvalidInput and KmsUnavailable."""
     if scope.chain is not None:
@@ -123,14 +123,14 @@ async def examine_member(
     )
 
 
-def with_host_of(connection: ConnectionOptions, database: Path) -> ConnectionOptions:
+def with_host_of_file(connection: ConnectionOptions, database: Path) -> ConnectionOptions:
     """Return `connection` with the host profile and the quota that belong to the database of --file.
 
     A profile or a quota that the user has given stays.
     """
-    if connection.place is None and (host_profile := host_profile_of(database)):
+    if connection.host_profile is None and (host_profile := host_profile_of(database)):
         connection = replace(
-            connection, place=host_profile, flags=f"--profile={host_profile.profile}"
+            connection, host_profile=host_profile, flags=f"--profile={host_profile.profile}"
         )
     cluster = host_cluster(connection)
     quota = (

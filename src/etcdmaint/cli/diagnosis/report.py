@@ -60,9 +60,11 @@ class Diagnosis(console.CommandResult):
 
     def document(self) -> dict[str, Any]:
         """Return the fields, and the steps of the plan."""
-        return console.CommandResult.document(self) | {"plan": console.document_of(self.plan.steps)}
+        return console.CommandResult.document(self) | {
+            "plan": console.to_json_data(self.plan.steps)
+        }
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print the findings with their steps. A command stands alone on its line, so it can be copied."""
         plan = self.plan
         parts = (*plan.parts, *plan.details) if wide else plan.parts

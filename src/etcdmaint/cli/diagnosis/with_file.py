@@ -15,7 +15,7 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import is_well_below_quota
 
 
-def with_file(
+def diagnosis_with_member_file(
     live: Diagnosis, live_facts: DiagnosisFacts, file: DiagnosisFacts
 ) -> tuple[Diagnosis, DiagnosisFacts]:
     """Return the diagnosis to show, and its facts.

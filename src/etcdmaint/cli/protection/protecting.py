@@ -61,7 +61,7 @@ async def serve(
         if listen_address is not None:
             port = await _serve_metrics(stack, service, await host.look(), listen_address, name)
             log.info("serving probes and metrics", extra={"port": port})
-        return bool(await signals.finish(run(), stop.set, lambda: None))
+        return bool(await signals.finish_at_safe_point(run(), stop.set, lambda: None))
 
 
 def _counter(listen_address: str | None) -> RoundCounter:

@@ -21,7 +21,7 @@ from etcdmaint.cli.console import (
     print_rows,
     print_table,
 )
-from etcdmaint.cli.defrag.outcome import for_wrong_name
+from etcdmaint.cli.defrag.outcome import adapt_certificate_advice
 from etcdmaint.cli.defrag.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.defrag.notes import STAYS_ARMED, NoteReason
@@ -93,7 +93,7 @@ class RescueResult(CommandResult):
             del fields["plan"]
         return fields
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print the result, each run, what fills the database, and what to do next."""
         from etcdmaint.cli.storage.scan_report import told_apart
 
@@ -157,7 +157,7 @@ class RescueResult(CommandResult):
                 print_line()  # The cause and the next step follow on standard error.
 
 
-def refused(
+def refusal_result(
     refusal: RunOver,
     statuses: Sequence[MemberStatus] = (),
     flags: str = "",
@@ -183,7 +183,7 @@ def refused(
         ):
             step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
     # This changes both only if a member's certificate lacks its address.
-    why, step = for_wrong_name(str(refusal), step)
+    why, step = adapt_certificate_advice(str(refusal), step)
     if refusal.ending is RunOutcome.UNSAFE:
         unsafe = refused_releases((each.version for each in statuses), "")
         step = _unsafe_advice(tuple(unsafe))
@@ -192,7 +192,7 @@ def refused(
 
 
 def refused_for_room(refusal: RunOver, findings: RescuePreview, flags: str) -> RescueResult:
-    """Return the result of a rescue that a disk or the quota has no room for. `flags` are as for `refused`."""
+    """Return the result of a rescue that a disk or the quota has no room for. `flags` are as for `refusal_result`."""
     advice = "nothing was touched"
     if refusal.reason == NoDiskSpace.reason:
         advice += "; run this again then; --volume-size overrides a stated or measured size"
@@ -207,10 +207,10 @@ def refused_for_room(refusal: RunOver, findings: RescuePreview, flags: str) -> R
             ". If that member's file is below 90 % of its quota, you can instead run "
             f"`{compact}`, which measures the copies more closely, and then `{defrag}`"
         )
-    return replace(refused(refusal), advice=advice)
+    return replace(refusal_result(refusal), advice=advice)
 
 
-def result_of(
+def rescue_result(
     rescued: RescueOutcome,
     largest: tuple[ScannedResource, ...],
     *,
@@ -221,7 +221,7 @@ def result_of(
     """Return the result of a rescue that has begun, with the advice for how it ended.
 
     `largest` has the resources that fill etcd most. `with_brake`: a brake was asked for. `profile` names the
-    host profile, which shows how etcd was installed. `flags` are as for `refused`.
+    host profile, which shows how etcd was installed. `flags` are as for `refusal_result`.
     """
     from etcdmaint.cli.defrag.outcome import CODES, REASONS, DefragResult
     from etcdmaint.defrag.record import RunOutcome

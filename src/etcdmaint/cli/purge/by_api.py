@@ -18,9 +18,9 @@ from etcdmaint.cli import console
 from etcdmaint.cli.compaction.preconditions import require_served
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.purge.environment import CommandEnvironment, purged_etcd
-from etcdmaint.cli.purge.preview import Preview, question
+from etcdmaint.cli.purge.preview import Preview, deletion_question
 from etcdmaint.cli.purge.request import PurgeRequest
-from etcdmaint.cli.purge.result import Purged
+from etcdmaint.cli.purge.result import PurgeReport
 from etcdmaint.cli.source.apiserver import check_etcd
 from etcdmaint.cli.source.scanning import reading_cluster
 from etcdmaint.clock import SystemClock
@@ -83,7 +83,7 @@ async def purge_by_api(request: PurgeRequest, rate: int) -> int:
             # Pods are written again even if they could not be read.
             rewritten = objects.count if request.resource == PODS else objects.rewritten_count
             compacting = await purging.count_compactions(objects, rewritten)
-            if not console.confirm(question(max(objects.count / rate, 1), compacting)):
+            if not console.confirm(deletion_question(max(objects.count / rate, 1), compacting)):
                 return ExitCode.FAILED
         if blocked and request.is_for_people:
             # The advice was printed above.
@@ -100,7 +100,7 @@ async def purge_by_api(request: PurgeRequest, rate: int) -> int:
     return result.exit_code
 
 
-def _advise_on_webhooks(result: Purged) -> None:
+def _advise_on_webhooks(result: PurgeReport) -> None:
     if any("failed calling webhook" in reason for reason in result.failed):
         console.print_note(
             "a webhook does not answer. Start it, and run this again. --in-etcd skips it, also if these "

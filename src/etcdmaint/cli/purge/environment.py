@@ -8,24 +8,24 @@ from dataclasses import dataclass
 
 from etcdmaint.cli import console
 from etcdmaint.cli.compaction.compacting import compact_until_now
-from etcdmaint.cli.exits import sentence
+from etcdmaint.cli.exits import message_with_advice
 from etcdmaint.cli.purge.request import PurgeRequest
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import ClusterReading, watched
+from etcdmaint.cli.source.scanning import ClusterScan, show_scan_progress
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.deletion.purged_etcd import PurgedEtcd
 from etcdmaint.storage.scan import ScanProgress
 
 
-def purged_etcd(request: PurgeRequest, etcd: ClusterReading) -> PurgedEtcd:
+def purged_etcd(request: PurgeRequest, etcd: ClusterScan) -> PurgedEtcd:
     """Return the open etcd with the options that say how to read it."""
     return PurgedEtcd(
         target=request.connection.target,
         cluster=etcd.cluster,
         scanner=etcd.scanner,
         timeout=etcd.timeout,
-        resource_spans=request.scope.spans,
+        resource_spans=request.scope.key_ranges,
         object_reader=request.scope.object_reader,
     )
 
@@ -35,7 +35,7 @@ class CommandEnvironment:
     """The `PurgeEnvironment` of `storage purge`."""
 
     connection: ConnectionOptions
-    etcd: ClusterReading
+    etcd: ClusterScan
 
     def note(self, text: str) -> None:
         """Print the text on standard error."""
@@ -43,7 +43,7 @@ class CommandEnvironment:
 
     def explain(self, error: EtcdmaintError) -> str:
         """Return the error's message and the advice for it, as every command words them."""
-        return sentence(error)
+        return message_with_advice(error)
 
     def progress_line(self, text: Callable[[], str]) -> AbstractAsyncContextManager[None]:
         """Return a context manager that keeps showing what `text` returns."""
@@ -53,7 +53,7 @@ class CommandEnvironment:
         self, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object], purpose: str
     ) -> None:
         """Scan etcd, with a progress line that begins with the purpose."""
-        async with watched(progress, f"{purpose}: "):
+        async with show_scan_progress(progress, f"{purpose}: "):
             await self.etcd.feed(progress, take)
 
     async def compact(self, history_seconds: float) -> None:

@@ -14,9 +14,9 @@ from etcdmaint.api.names import Resource
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.purge.environment import CommandEnvironment, purged_etcd
-from etcdmaint.cli.purge.preview import Preview, question
+from etcdmaint.cli.purge.preview import Preview, deletion_question
 from etcdmaint.cli.purge.request import PurgeRequest
-from etcdmaint.cli.source.scanning import ClusterReading, reading_cluster
+from etcdmaint.cli.source.scanning import ClusterScan, reading_cluster
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, printable_text
 from etcdmaint.errors import InvalidInput
@@ -96,7 +96,7 @@ async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: 
         if not request.yes:
             needing_room = purge.owners if purge.owners.count else purge.plain_objects
             compacting = await purge.count_compactions(needing_room)
-            if not console.confirm(question(purge.least_seconds, compacting)):
+            if not console.confirm(deletion_question(purge.least_seconds, compacting)):
                 return ExitCode.FAILED
         try:
             await purge.delete()
@@ -125,7 +125,7 @@ def _require_deletable(request: PurgeRequest, *, is_defined: bool) -> None:
         )
 
 
-async def _resource(request: PurgeRequest, etcd: ClusterReading) -> Resource:
+async def _resource(request: PurgeRequest, etcd: ClusterScan) -> Resource:
     """Return the resource with its kind. That of a custom resource is read from its CRD in etcd."""
     group, plural = request.resource
     scope = request.scope
@@ -138,7 +138,7 @@ async def _resource(request: PurgeRequest, etcd: ClusterReading) -> Resource:
     return Resource(group, "", plural, definition.kind, namespaced=definition.namespaced)
 
 
-async def _require_one_tenant(etcd: ClusterReading, keyspace: Keyspace) -> None:
+async def _require_one_tenant(etcd: ClusterScan, keyspace: Keyspace) -> None:
     """Raise InvalidInput if this etcd has Kubernetes objects below another prefix too.
 
     The detection that other commands use is not enough: it gives up after a while, and does not look inside a
@@ -160,7 +160,7 @@ async def _require_one_tenant(etcd: ClusterReading, keyspace: Keyspace) -> None:
         )
 
 
-async def _describe(request: PurgeRequest, etcd: ClusterReading) -> None:
+async def _describe(request: PurgeRequest, etcd: ClusterScan) -> None:
     """Print which cluster is changed, which checks are skipped, and how to take a snapshot first."""
     cluster = etcd.cluster
     scope = request.scope

@@ -16,7 +16,7 @@ from typing import Final
 
 from etcdmaint.cli import console
 from etcdmaint.cli.purge.request import PurgeRequest
-from etcdmaint.cli.purge.result import NAME_FORMAT, name_of
+from etcdmaint.cli.purge.result import NAME_FORMAT, namespaced_name
 from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.purge.count import UNKNOWN, ObjectsToDelete, SelectionCount, count_labels
 from etcdmaint.purge.deletion.compaction_count import CompactionCount
@@ -124,7 +124,7 @@ class Preview:
 
     def _list_names(self) -> None:
         for location in self._locations(*self._going):
-            console.print_line(name_of(location))
+            console.print_line(namespaced_name(location))
         if self._result.no_match:
             console.print_note(f"nothing matches: {self._result.no_match}")
         if self._result.not_disposable_count:
@@ -200,7 +200,7 @@ class Preview:
         key = next(key for _, key, *_, described in rows if described and described[-2] == write)
         at = self._request.scope.keyspace.locate(key)
         assert at is not None
-        return name_of(at)
+        return namespaced_name(at)
 
     def _what_it_sets_off(self) -> Iterator[str]:
         """Yield the lines about finalizers, dependents and recreation, and about what was not checked."""
@@ -296,7 +296,7 @@ class Preview:
             yield from group.locations(self._request.scope.keyspace)
 
 
-def question(deleting: float, compacting: CompactionCount) -> str:
+def deletion_question(deleting: float, compacting: CompactionCount) -> str:
     """Return the question before the deletion, with how long that takes.
 
     `deleting` is the minimum seconds of the deletions, without compactions.

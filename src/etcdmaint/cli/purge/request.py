@@ -18,10 +18,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdmaint.cli import console
-from etcdmaint.cli.purge.result import NAME_FORMAT, Purged, name_of
+from etcdmaint.cli.purge.result import NAME_FORMAT, PurgeReport, namespaced_name
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.file_input import collecting_less
-from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
+from etcdmaint.cli.source.scanning import ClusterScan, ScanOptions, show_scan_progress
 from etcdmaint.compression.resources import Location, printable_text
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.types import prefix_end
@@ -48,12 +48,12 @@ class PurgeRequest:
     resource: tuple[str, str]
     namespace: str
     connection: ConnectionOptions
-    scope: Scope
+    scope: ScanOptions
     selection: Selection
     history: float | None
     yes: bool
     style: str
-    result: Purged
+    result: PurgeReport
     all_namespaces: bool = False
 
     def lacks_namespace(self, *, namespaced: bool) -> bool:
@@ -88,7 +88,7 @@ class PurgeRequest:
         return selection.finished and not selection.disposable and is_custom(*self.resource)
 
     async def count(
-        self, etcd: ClusterReading, selection: Selection, kind: str, *, values_are_read: bool = True
+        self, etcd: ClusterScan, selection: Selection, kind: str, *, values_are_read: bool = True
     ) -> SelectionCount:
         """Scan etcd for the selected objects, record their numbers in `result`, and return the count.
 
@@ -100,7 +100,7 @@ class PurgeRequest:
         """
         scope = self.scope
         result = self.result
-        progress = ScanProgress(scope.spans)
+        progress = ScanProgress(scope.key_ranges)
         if self.namespace and not selection.namespaced:
             fault = f"cannot be used: {result.resource} are in no namespace"
             raise InvalidInput("--namespace", fault)
@@ -126,7 +126,7 @@ class PurgeRequest:
             matcher.owners_of_unfinished = relatives.owners_of_unfinished()
         count = SelectionCount(matcher, relatives, relatives_at, values_are_read, result.in_etcd)
         count.with_labels = result.dry_run and self.is_for_people
-        async with watched(progress, "counting: "):
+        async with show_scan_progress(progress, "counting: "):
             # Python's garbage collector would slow the scan down.
             with collecting_less():
                 await count.read(etcd.scanner, progress)
@@ -136,13 +136,13 @@ class PurgeRequest:
             result.no_match = await self._why_none_matches(etcd, count)
         return count
 
-    async def _read_others(self, etcd: ClusterReading, relatives: OwnersAndDependents) -> int:
+    async def _read_others(self, etcd: ClusterScan, relatives: OwnersAndDependents) -> int:
         """Scan the other keys for dependents. Return the revision up to which all of them are known."""
         read = read_from_any(etcd.cluster, etcd.timeout)
         revision = (await read(self.scope.keyspace.root)).header.revision
-        if spans := await relatives.spans_of_possible_dependents(*self.scope.spans):
+        if spans := await relatives.spans_of_possible_dependents(*self.scope.key_ranges):
             progress = ScanProgress(spans)
-            async with watched(progress, "looking for dependents: "):
+            async with show_scan_progress(progress, "looking for dependents: "):
                 await etcd.feed(progress, relatives.add_entries)
         # The scan may have met a dependent before its owner. Connect those now.
         relatives.link_indirect_dependents()
@@ -167,12 +167,14 @@ class PurgeRequest:
         result.encrypted = count.matcher.filter.encrypted
         result.damaged = count.matcher.filter.damaged
         result.not_disposable = [
-            Staying(each.reason, each.about, str(each), number, name_of(kept.examples[each]))
+            Staying(
+                each.reason, each.about, str(each), number, namespaced_name(kept.examples[each])
+            )
             for each, number in kept.count_by_objection.most_common()
         ]
         self.name_examples(count.to_delete)
 
-    async def _why_none_matches(self, etcd: ClusterReading, count: SelectionCount) -> str:
+    async def _why_none_matches(self, etcd: ClusterScan, count: SelectionCount) -> str:
         """Return a sentence that names the flag that has excluded the last objects."""
         # `count_by_unmet_flag` counts, by flag, the objects that it has excluded.
         unmet = count.matcher.filter.count_by_unmet_flag
@@ -200,4 +202,4 @@ class PurgeRequest:
 
     def name_examples(self, found: ObjectsToDelete) -> None:
         """Put the names of the first few objects into `result`."""
-        self.result.examples = list(map(name_of, self.examples(found)))
+        self.result.examples = list(map(namespaced_name, self.examples(found)))

@@ -16,13 +16,13 @@ NAME_FORMAT: Final = "name"
 """The output format that lists the objects of a dry run."""
 
 
-def name_of(at: Location) -> str:
+def namespaced_name(at: Location) -> str:
     """Return NAMESPACE/NAME, or the name of an object that is in no namespace."""
     return f"{at.namespace}/{at.name}".lstrip("/")
 
 
 @dataclass(slots=True)
-class Purged(PurgeCounts, console.CommandResult):
+class PurgeReport(PurgeCounts, console.CommandResult):
     """The counts of a purge, with the sentences and the exit code that report them."""
 
     @property
@@ -60,7 +60,7 @@ class Purged(PurgeCounts, console.CommandResult):
                 f"{count} damaged, and could not be checked. `etcdmaint storage scan` names damaged values"
             )
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print how many objects were deleted, and why the others stay."""
         self.print_count()
         if self.not_disposable_count:

@@ -16,7 +16,7 @@ Flags = Mapping[str, Any]
 """The values of a command's options, by the names of its parameters."""
 
 
-class Source(Enum):
+class EtcdSource(Enum):
     """A way to name an etcd. Every command allows `ENDPOINTS` and `PROFILE`."""
 
     ENDPOINTS = auto()
@@ -30,9 +30,15 @@ class Source(Enum):
 
 
 ANY_RUNNING_ETCD = frozenset(
-    {Source.ENDPOINTS, Source.PROFILE, Source.EVENTS_ETCD, Source.CONNECTION, Source.STATEFULSET}
+    {
+        EtcdSource.ENDPOINTS,
+        EtcdSource.PROFILE,
+        EtcdSource.EVENTS_ETCD,
+        EtcdSource.CONNECTION,
+        EtcdSource.STATEFULSET,
+    }
 )
-ETCD_OF_KUBECONFIG = ANY_RUNNING_ETCD - {Source.STATEFULSET}
+ETCD_OF_KUBECONFIG = ANY_RUNNING_ETCD - {EtcdSource.STATEFULSET}
 """For a command that needs this etcd's own API server. With --statefulset, the kubeconfig leads to another."""
 
 

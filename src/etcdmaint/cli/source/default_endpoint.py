@@ -7,8 +7,8 @@ from contextlib import contextmanager
 
 import click
 
-from etcdmaint.cli.exits import cause, one_line
-from etcdmaint.cli.source.allowed import Source
+from etcdmaint.cli.exits import one_line, unwrap_exception_group
+from etcdmaint.cli.source.allowed import EtcdSource
 from etcdmaint.errors import MemberUnreachable
 
 _ONLY_KUBECONFIG = (
@@ -17,13 +17,13 @@ _ONLY_KUBECONFIG = (
 )
 
 
-def list_source_flags(sources: Collection[Source]) -> str:
+def list_source_flags(sources: Collection[EtcdSource]) -> str:
     """List the flags of these sources that name a running etcd, for a message."""
     flags = {
-        Source.STATEFULSET: "--statefulset",
-        Source.PROFILE: "--profile",
-        Source.CONNECTION: "--connection",
-        Source.ENDPOINTS: "--endpoints",
+        EtcdSource.STATEFULSET: "--statefulset",
+        EtcdSource.PROFILE: "--profile",
+        EtcdSource.CONNECTION: "--connection",
+        EtcdSource.ENDPOINTS: "--endpoints",
     }
     *first, last = (flag for source, flag in flags.items() if source in sources)
     return f"{', '.join(first)} or {last}"
@@ -42,12 +42,12 @@ def nothing_listens(error: BaseException) -> bool:
 
 
 @contextmanager
-def explaining_default_endpoint(sources: Collection[Source]) -> Iterator[None]:
+def explaining_default_endpoint(sources: Collection[EtcdSource]) -> Iterator[None]:
     """If nothing listens at the default address, advise to name an etcd, and not to check the network."""
     try:
         yield
     except (MemberUnreachable, ExceptionGroup) as raised:
-        if not nothing_listens(error := cause(raised)):
+        if not nothing_listens(error := unwrap_exception_group(raised)):
             raise
         advice = f"No etcd was named: give {list_source_flags(sources)}. {_ONLY_KUBECONFIG}"
         raise click.ClickException(f"{one_line(str(error)).rstrip('.')}. {advice}") from error

@@ -13,9 +13,9 @@ import click
 from click.core import ParameterSource
 
 from etcdmaint.cli.console import print_note
-from etcdmaint.cli.exits import ExitCode, sentence
-from etcdmaint.cli.options import SIZE, TEXT, Parsed, option
-from etcdmaint.cli.progress import working
+from etcdmaint.cli.exits import ExitCode, message_with_advice
+from etcdmaint.cli.options import SIZE, TEXT, ParsedType, option
+from etcdmaint.cli.progress import show_activity
 from etcdmaint.cli.signals import interruptible
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.files import MAX_UNPACKED_BYTES
@@ -32,7 +32,7 @@ FILE_OPTIONS = (
         "--file",
         "Read a snapshot or a stopped member's database instead of a running etcd: a file, an archive, a "
         "directory, or - for standard input. The exit code is 10 if it is damaged.",
-        type=Parsed("file", lambda text: Path(TEXT.read(text))),
+        type=ParsedType("file", lambda text: Path(TEXT.read(text))),
         metavar="FILE",
         shell_complete=click.Path().shell_complete,
     ),
@@ -52,7 +52,7 @@ FILE_OPTIONS = (
 
 
 @contextmanager
-def opened(path: Path) -> Iterator[DatabaseFile]:
+def open_database(path: Path) -> Iterator[DatabaseFile]:
     """Open the database at this path. Raises InvalidInput.
 
     Within a command, every call has the same outcome, because standard input can be read only once.
@@ -69,7 +69,7 @@ def opened(path: Path) -> Iterator[DatabaseFile]:
         entry = ctx.params["file_entry"]
         limit = ctx.params["max_unpacked_size"]
         try:
-            with interruptible(), working(f"opening {path.name}"):
+            with interruptible(), show_activity(f"opening {path.name}"):
                 file = open_backup(path, entry=entry, limit=limit, note=print_note)
             ctx.meta[__name__] = ctx.with_resource(file)
             ctx.with_resource(collecting_less())
@@ -98,11 +98,13 @@ def collecting_less() -> Iterator[None]:
 def _reading(file: DatabaseFile) -> AbstractContextManager[None]:
     """Show how much of the file is read. Free pages are never read, so the count may end below its size."""
     size = format_size(file.size)
-    return working(lambda: f"reading the file: {format_size(file.bytes_read)} of at most {size}")
+    return show_activity(
+        lambda: f"reading the file: {format_size(file.bytes_read)} of at most {size}"
+    )
 
 
 def checking_file(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Wrap a command, so that the file that it has `opened` is checked for damage at its end.
+    """Wrap a command, so that the file that it has `open_database` is checked for damage at its end.
 
     The command first shows what it could read. Damage then makes the exit code CORRUPT.
     """
@@ -119,7 +121,7 @@ def checking_file(command: Callable[..., Any]) -> Callable[..., Any]:
             # Damage may be the cause of the error.
             if isinstance(error, InvalidInput) or not _report_damage(ctx):
                 raise
-            print_note(sentence(error))
+            print_note(message_with_advice(error))
             return ExitCode.CORRUPT
         return ExitCode.CORRUPT if _report_damage(ctx) else code
 
@@ -131,7 +133,7 @@ def _report_damage(ctx: click.Context) -> bool:
     file: DatabaseFile | InvalidInput | None = ctx.meta.get(__name__)
     if file is None or isinstance(file, InvalidInput):
         return False
-    with working("checking the file for damage"):
+    with show_activity("checking the file for damage"):
         damage = file.damage()
     if damage:
         print_note(f"{file.name}: {damage}")

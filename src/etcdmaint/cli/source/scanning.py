@@ -1,6 +1,6 @@
 """Opens an etcd or a file for the commands that scan many keys, with their options and progress line.
 
-A `Scope` says which keys to read, and how. `reading` returns a `ClusterReading` or a `FileReading`, whose
+A `ScanOptions` says which keys to read, and how. `open_scan` returns a `ClusterScan` or a `FileScan`, whose
 `feed` hands the keys to a function. Nothing large is imported before a command runs.
 """
 
@@ -18,8 +18,17 @@ import click
 from click.core import ParameterSource
 
 from etcdmaint.cli import console
-from etcdmaint.cli.options import DURATION, FILE, KEY, KEYSPACE, RATE, Parsed, grouped, option
-from etcdmaint.cli.source.file_input import collecting_less, opened
+from etcdmaint.cli.options import (
+    DURATION,
+    FILE,
+    KEY,
+    KEYSPACE,
+    RATE,
+    ParsedType,
+    option,
+    option_group,
+)
+from etcdmaint.cli.source.file_input import collecting_less, open_database
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import InvalidInput
@@ -75,7 +84,7 @@ encryption_config = option(
 
 
 @dataclass(frozen=True, slots=True)
-class Scope:
+class ScanOptions:
     """Which keys a scan reads, how fast, and how it decrypts their values.
 
     Each of `resources` is a group and a plural, or a key prefix. If it is empty, all keys are read. `chain` has
@@ -90,7 +99,7 @@ class Scope:
     patience: float = 30.0
 
     @property
-    def spans(self) -> tuple[Span, ...]:
+    def key_ranges(self) -> tuple[Span, ...]:
         """The keys to read."""
         from etcdmaint.etcd.types import prefix_end
         from etcdmaint.storage.scan import ALL_KEYS, merge_ranges
@@ -102,7 +111,7 @@ class Scope:
         return merge_ranges([(each, prefix_end(each)) for each in prefixes]) or (ALL_KEYS,)
 
     @property
-    def below_prefix(self) -> Scope:
+    def below_prefix(self) -> ScanOptions:
         """This scope, limited to Kubernetes' key prefix if it names no resources."""
         return self if self.resources else replace(self, resources=(self.keyspace.root,))
 
@@ -114,13 +123,13 @@ class Scope:
         return ObjectReader(self.keyspace, self.chain)
 
 
-def _scope(kms_rate: float, **values: Any) -> Scope:
+def _scope(kms_rate: float, **values: Any) -> ScanOptions:
     """Build the Scope from the options, and apply the KMS options to its encryption keys."""
     from etcdmaint.compression.encryption.rate_limit import RateLimiter
 
     if not kms_rate > 0:
         raise InvalidInput("--kms-rate", "must be more than 0")
-    scope = Scope(**values)
+    scope = ScanOptions(**values)
     source = click.get_current_context().get_parameter_source("kms_rate")
     # Limit the calls to the KMS plugin if KMS v1 is read, which takes one for each value, or if --kms-rate was
     # typed.
@@ -156,7 +165,7 @@ _decryption = (
         metavar="N",
     ),
 )
-with_scope = grouped(
+with_scope = option_group(
     "scope",
     _scope,
     option(
@@ -164,7 +173,7 @@ with_scope = grouped(
         "Read only this resource, such as pods or deployments.apps, or only keys with this prefix, such "
         "as /registry/pods/kube-system/. Can be repeated.",
         name="resources",
-        type=Parsed("resource", _resource),
+        type=ParsedType("resource", _resource),
         multiple=True,
     ),
     storage_prefix,
@@ -177,7 +186,7 @@ with_scope = grouped(
     ),
     *_decryption,
 )
-with_prefix_and_keys = grouped("scope", _scope, storage_prefix, *_decryption)
+with_prefix_and_keys = option_group("scope", _scope, storage_prefix, *_decryption)
 
 
 def read_policy(path: Path) -> Policy:
@@ -191,7 +200,7 @@ def read_policy(path: Path) -> Policy:
 
 
 @dataclass(frozen=True, slots=True)
-class Origin:
+class ScanOrigin:
     """Where values were read from: a member, or a file. `fault` says what of a file is missing or damaged.
 
     Sizes are those of the database's file, None where the member does not tell.
@@ -206,7 +215,7 @@ class Origin:
 
 
 @dataclass(frozen=True, slots=True)
-class ClusterReading:
+class ClusterScan:
     """An open cluster and its scanner. `timeout` is the seconds for a call."""
 
     cluster: ClusterClient
@@ -228,7 +237,7 @@ class ClusterReading:
 
         return await estimate_history(self.scanner, progress, group_of, keep=keep)
 
-    async def origin(self) -> Origin:
+    async def origin(self) -> ScanOrigin:
         """Return the member that was read, and its sizes. Call it after `feed`."""
         from etcdmaint.etcd.types import MemberStatus
 
@@ -236,7 +245,7 @@ class ClusterReading:
         assert member is not None
         status = (await self.cluster.statuses(self.timeout))[member.id]
         sizes = (status.db_size, status.db_size_in_use) if isinstance(status, MemberStatus) else ()
-        return Origin(f"member {member}", self.cluster.cluster_id, *sizes, member=str(member))
+        return ScanOrigin(f"member {member}", self.cluster.cluster_id, *sizes, member=str(member))
 
     async def beside_keys(self) -> dict[str, int]:
         """Estimate the bytes that the member stores apart from keys: its leases. Call it after `feed`."""
@@ -249,8 +258,8 @@ class ClusterReading:
 
 
 @dataclass(frozen=True, slots=True)
-class FileReading:
-    """An open snapshot, or the database of a stopped member. It has the methods of `ClusterReading`."""
+class FileScan:
+    """An open snapshot, or the database of a stopped member. It has the methods of `ClusterScan`."""
 
     file: DatabaseFile
 
@@ -270,11 +279,11 @@ class FileReading:
 
         return await asyncio.to_thread(read_history, self.file, progress, group_of, keep)
 
-    async def origin(self) -> Origin:
+    async def origin(self) -> ScanOrigin:
         """Return the file's name, sizes and damage. This computes the checksum of a snapshot."""
         file = self.file
         fault = await asyncio.to_thread(file.damage)
-        return Origin(file.name, None, file.size, file.bytes_in_use, fault)
+        return ScanOrigin(file.name, None, file.size, file.bytes_in_use, fault)
 
     async def beside_keys(self) -> dict[str, int]:
         """Count the bytes that the file has apart from keys, by part."""
@@ -283,12 +292,12 @@ class FileReading:
         return dict(parts_of_buckets(await asyncio.to_thread(self.file.measure_other_buckets)))
 
 
-Reading = ClusterReading | FileReading
+Reading = ClusterScan | FileScan
 """An etcd that is open to be read."""
 
 
 @asynccontextmanager
-async def reading(connection: ConnectionOptions, scope: Scope) -> AsyncIterator[Reading]:
+async def open_scan(connection: ConnectionOptions, scope: ScanOptions) -> AsyncIterator[Reading]:
     """Open the file of --file or the cluster, and the KMS plugins, and close it at the end."""
     if connection.file is None:
         async with reading_cluster(connection, scope) as cluster:
@@ -296,18 +305,18 @@ async def reading(connection: ConnectionOptions, scope: Scope) -> AsyncIterator[
         return
     if scope.chain is not None:
         await scope.chain.connect()
-    with opened(connection.file) as file:
-        yield FileReading(file)
+    with open_database(connection.file) as file:
+        yield FileScan(file)
 
 
 @asynccontextmanager
 async def reading_cluster(
     connection: ConnectionOptions,
-    scope: Scope,
+    scope: ScanOptions,
     *,
     serializable: bool = True,
     keys_only: bool = False,
-) -> AsyncIterator[ClusterReading]:
+) -> AsyncIterator[ClusterScan]:
     """Open the cluster and the KMS plugins for a scan, and close the cluster at the end."""
     from etcdmaint.defrag.locking.lock import ClusterLockObserver
     from etcdmaint.storage.scan import Scanner
@@ -327,10 +336,10 @@ async def reading_cluster(
             bytes_per_second=scope.bytes_per_second,
             patience=scope.patience,
         )
-        yield ClusterReading(cluster, scanner, timeout)
+        yield ClusterScan(cluster, scanner, timeout)
 
 
-def print_nothing_found(scope: Scope, keys: int) -> None:
+def print_nothing_found(scope: ScanOptions, keys: int) -> None:
     """Say that a scan of so many keys has met no Kubernetes object."""
     if not keys:
         console.print_note("NO KEYS FOUND: check --resource and --storage-prefix")
@@ -339,7 +348,7 @@ def print_nothing_found(scope: Scope, keys: int) -> None:
     console.print_note(f"no Kubernetes objects found below {root}: check --storage-prefix")
 
 
-def watched(progress: ScanProgress, what: str = "") -> AbstractAsyncContextManager[None]:
+def show_scan_progress(progress: ScanProgress, what: str = "") -> AbstractAsyncContextManager[None]:
     """Return a context manager that shows the progress of a scan, after the words `what`.
 
     It gives no remaining time. That depends on the bytes of the keys that are left, which only reading shows.

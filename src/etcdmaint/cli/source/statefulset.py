@@ -19,8 +19,8 @@ import click
 
 from etcdmaint import errors
 from etcdmaint.cli.console import print_note
-from etcdmaint.cli.exits import cause
-from etcdmaint.cli.options import Kubernetes, ObjectName
+from etcdmaint.cli.exits import unwrap_exception_group
+from etcdmaint.cli.options import KubernetesOptions, ObjectName
 from etcdmaint.cli.source.credential_flags import read_file, read_login, require_pair
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.host import Host, smallest_capacity
@@ -78,7 +78,7 @@ class EtcdInPods:
         """The name of etcd's container."""
         return str(etcd_container(self.statefulset.pods[0].obj)["name"])
 
-    def kubectl(self, chosen: Kubernetes) -> str:
+    def kubectl(self, chosen: KubernetesOptions) -> str:
         """Return the start of a command for the Pods' cluster and namespace."""
         flags = {
             "kubeconfig": chosen.kubeconfig,
@@ -128,12 +128,12 @@ class EtcdInPods:
         }
 
     @contextmanager
-    def explained(self) -> Iterator[None]:
+    def with_pod_advice(self) -> Iterator[None]:
         """Give etcd errors advice that fits --statefulset, in place of the advice about etcdctl's flags."""
         try:
             yield
         except (errors.EtcdError, ExceptionGroup) as raised:
-            error = cause(raised)
+            error = unwrap_exception_group(raised)
             if not (isinstance(error, errors.EtcdError) and (advice := self._advice(error))):
                 raise
             raise click.ClickException(f"{str(error).rstrip('.')}. {advice}") from error
@@ -176,7 +176,10 @@ def given_credentials(flags: Mapping[str, Any]) -> PodCredentials:
 
 
 async def open_statefulset(
-    name: ObjectName, kubernetes: Kubernetes, credentials: PodCredentials, client_secret: str | None
+    name: ObjectName,
+    kubernetes: KubernetesOptions,
+    credentials: PodCredentials,
+    client_secret: str | None,
 ) -> tuple[Target, EtcdInPods]:
     """Read the StatefulSet, and start tunnels that end with the command. Raises EtcdmaintError."""
     api_access = await kubernetes.access()

@@ -13,7 +13,7 @@ import re
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.storage.stored_object import Decoder
+from etcdmaint.cli.storage.stored_object import ValueDecoder
 from etcdmaint.compression import cbor, protobuf
 from etcdmaint.compression.resources import printable_text
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC
@@ -35,7 +35,7 @@ _GO_ESCAPE = re.compile(rb'\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U[0-9a-f]{8}|[abfnrtv\\"
 
 
 def stored_value(
-    data: bytes, key: bytes, decoder: Decoder, name: str
+    data: bytes, key: bytes, decoder: ValueDecoder, name: str
 ) -> tuple[bytes, bytes] | None:
     """Return the value and its key, or None if etcdctl found no key. Other input is the value itself.
 
@@ -138,7 +138,7 @@ def _is_range_response(data: bytes) -> bool:
         return False
 
 
-def _simple(data: bytes, key: bytes, decoder: Decoder, name: str) -> Pairs | None:
+def _simple(data: bytes, key: bytes, decoder: ValueDecoder, name: str) -> Pairs | None:
     """Read the default form, which is the key, a newline, the value and a newline; None for other input."""
     line = _KEY_LINE.match(data)
     if line is None or data.startswith(_BINARY):
@@ -163,7 +163,7 @@ def _simple(data: bytes, key: bytes, decoder: Decoder, name: str) -> Pairs | Non
     return [(printed_key, value)]
 
 
-def _without_newline(data: bytes, key: bytes, decoder: Decoder) -> bytes:
+def _without_newline(data: bytes, key: bytes, decoder: ValueDecoder) -> bytes:
     """Remove the newline of --print-value-only, unless it is the last byte of the value itself."""
     if (
         data.startswith(_BINARY)
@@ -176,7 +176,7 @@ def _without_newline(data: bytes, key: bytes, decoder: Decoder) -> bytes:
     return data
 
 
-def _is_whole(value: bytes, key: bytes, decoder: Decoder) -> bool:
+def _is_whole(value: bytes, key: bytes, decoder: ValueDecoder) -> bool:
     """Whether nothing shows that the value is damaged."""
     decoded = decoder.decode(value, key)
     if decoded.exit_code == ExitCode.CORRUPT:

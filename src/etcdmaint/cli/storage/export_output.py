@@ -13,8 +13,8 @@ from collections import Counter
 from pathlib import Path
 
 from etcdmaint.cli import console
-from etcdmaint.cli.exits import ExitCode, code_for
-from etcdmaint.cli.progress import counting
+from etcdmaint.cli.exits import ExitCode, exit_code_for
+from etcdmaint.cli.progress import count_with_progress
 from etcdmaint.compression.resources import (
     BUILT_IN_RESOURCES,
     Location,
@@ -58,7 +58,7 @@ def write_folder(export: Export, folder: Path, style: str) -> None:
     written: list[Path] = []
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        for number, location in enumerate(counting(locations, "writing objects"), 1):
+        for number, location in enumerate(count_with_progress(locations, "writing objects"), 1):
             path = folder / f"{number:0{len(str(len(locations)))}}_{_file_name(location)}.{style}"
             manifest = export.manifest(location)
             with open(path, "x", encoding="ascii", opener=_private) as file:
@@ -87,7 +87,7 @@ def _file_name(location: Location) -> str:
 
 def print_manifests(export: Export, style: str) -> None:
     """Write YAML documents, or one List in JSON, to standard output."""
-    manifests = map(export.manifest, counting(export.locations, "writing objects"))
+    manifests = map(export.manifest, count_with_progress(export.locations, "writing objects"))
     if style == console.JSON:
         console.print_json_list(manifests)
         return
@@ -115,7 +115,7 @@ def report_gaps(export: Export) -> int:
         )
     # The lowest code of the failures counts. Only without any does a named object that is missing set the code.
     otherwise = ExitCode.NO_SUCH_KEY if export.missing else ExitCode.DONE
-    return min(map(code_for, export.failures.values()), default=otherwise)
+    return min(map(exit_code_for, export.failures.values()), default=otherwise)
 
 
 def report_written(export: Export, revision: int) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, replace
 
-from etcdmaint.cli.progress import working
-from etcdmaint.cli.source.scanning import ClusterReading, watched
+from etcdmaint.cli.progress import show_activity
+from etcdmaint.cli.source.scanning import ClusterScan, show_scan_progress
 from etcdmaint.cli.storage.key_reader import (
     FileKeyReader,
     KeyReader,
@@ -46,7 +46,7 @@ class ExportReader:
             )
         return revision or file.newest_revision
 
-    async def read_cluster(self, source: ClusterReading) -> int:
+    async def read_cluster(self, source: ClusterScan) -> int:
         """Read a running etcd, and return the revision. Raises InvalidInput and EtcdError."""
         root = self.export.keyspace.root
         member = await MemberKeyReader.find(source.cluster, root, source.timeout)
@@ -58,7 +58,7 @@ class ExportReader:
         try:
             spans = await live_spans(self.export, ranges, revision)
             progress = ScanProgress(spans, revisions=[revision])
-            async with watched(progress):
+            async with show_scan_progress(progress):
                 await source.scanner.feed(progress, self.export.take, exact=True)
         except RevisionCompacted as error:
             raise RevisionCompacted(
@@ -79,7 +79,7 @@ class ExportReader:
         for namespace in namespaces:
             key = self.export.keyspace.key(replace(location, namespace=namespace))
             try:
-                with working("searching for the deletion"):
+                with show_activity("searching for the deletion"):
                     revision = await before_deletion(reader.revisions(key), self.plaintext)
             except SearchLimitReached as limit:
                 advice = str(limit)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.source.scanning import Reading, Scope
+from etcdmaint.cli.source.scanning import Reading, ScanOptions
 from etcdmaint.cli.storage.saved_scan import TopLevelScan
 from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace, printable_text
 from etcdmaint.compression.stored_value import StorageForm, ValueContent
@@ -161,7 +161,7 @@ class ScanReport(console.CommandResult):
     newer: list[ScannedKey] = field(default_factory=list)
     """Intact values that a newer release has compressed."""
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print the tables. `wide` adds each key's revision and lease."""
         compared = any(row.grown_bytes is not None for row in self.groups)
         if self.by is GroupBy.RESOURCE and not (self.history or compared):
@@ -297,7 +297,7 @@ class ScanReport(console.CommandResult):
 
 
 @dataclass(frozen=True, slots=True)
-class Scanned:
+class ScanCounts:
     """The raw counts of a scan. `past` has the old revisions and `since` an earlier scan, if read."""
 
     progress: ScanProgress
@@ -355,7 +355,7 @@ class Scanned:
 
 
 async def build_report(
-    etcd: Reading, scope: Scope, scanned: Scanned, *, redact: bool
+    etcd: Reading, scope: ScanOptions, scanned: ScanCounts, *, redact: bool
 ) -> ScanReport:
     """Build the report of a scan."""
     statistics = scanned.statistics
@@ -406,7 +406,7 @@ async def build_report(
         key_bytes=key_bytes,
         db_size=origin.db_size,
         db_size_in_use=origin.db_size_in_use,
-        resources=[resource_of(row, redact=redact) for row in statistics],
+        resources=[resource_row(row, redact=redact) for row in statistics],
         by=scanned.by,
         groups=scanned.rows(redact=redact),
         damaged=keys(statistics.damaged),
@@ -465,7 +465,7 @@ def told_apart(rows: Sequence[ScannedResource]) -> list[ScannedResource]:
     return numbered
 
 
-def resource_of(row: ResourceStatistics, *, redact: bool) -> ScannedResource:
+def resource_row(row: ResourceStatistics, *, redact: bool) -> ScannedResource:
     """Build the row of a resource; `redact` cuts the name of a key that belongs to no resource."""
     return ScannedResource(
         resource=row.name if row.is_kubernetes_resource or not redact else _cut(row.name),

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.exits import ExitCode, code_for
-from etcdmaint.cli.options import KEY, grouped, option, reworded
+from etcdmaint.cli.exits import ExitCode, exit_code_for
+from etcdmaint.cli.options import KEY, option, option_group, with_other_help
 from etcdmaint.cli.source.scanning import encryption_config, storage_prefix
 from etcdmaint.compression import frame
 from etcdmaint.compression.other_keys import only_looks_framed
@@ -44,7 +44,7 @@ CODES_OF_VALUES = (
 
 
 @dataclass(frozen=True, slots=True)
-class Decoded(console.CommandResult):
+class DecodedValue(console.CommandResult):
     """A decoded value: its layers from the outside in, the object if it is readable, and any `fault`.
 
     `warning` says what the object lacks although the value is intact.
@@ -56,7 +56,7 @@ class Decoded(console.CommandResult):
     fault: str = ""
     warning: str = ""
 
-    def tell(self, *, wide: bool) -> None:
+    def print_for_people(self, *, wide: bool) -> None:
         """Print the layers as a table, and below them the object in YAML."""
         rows = []
         for layer in self.layers:
@@ -70,7 +70,7 @@ class Decoded(console.CommandResult):
             console.print_document(self.object, console.YAML)
 
 
-def show_decoded(decoded: Decoded, style: str) -> int:
+def show_decoded(decoded: DecodedValue, style: str) -> int:
     """Write the layers and the object, then what is wrong; return the exit code."""
     console.show(decoded, style)
     if note := decoded.fault or decoded.warning:
@@ -79,7 +79,7 @@ def show_decoded(decoded: Decoded, style: str) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class Decoder:
+class ValueDecoder:
     """Decrypts, decompresses and prints stored values.
 
     `chain` has the encryption keys, if any. `show_secrets` allows showing the data of Secrets, and
@@ -121,24 +121,24 @@ class Decoder:
         *_, value = self.layers_of(stored, key)
         return value
 
-    def decode(self, stored: bytes, key: bytes) -> Decoded:
+    def decode(self, stored: bytes, key: bytes) -> DecodedValue:
         """Decode all layers of a value. Raises KmsUnavailable."""
         if key and only_looks_framed(self.keyspace, key, stored):
-            return Decoded([{"content": ValueContent.OPAQUE.value, "size": len(stored)}])
+            return DecodedValue([{"content": ValueContent.OPAQUE.value, "size": len(stored)}])
         layers: list[dict[str, Any]] = []
         try:
             for value in self.layers_of(stored, key):
                 layers.append(_layer(value))
         except (frame.FrameError, DecryptionFailed, EncryptionKeyMissing) as error:
-            return Decoded(layers, None, code_for(error), str(error))
+            return DecodedValue(layers, None, exit_code_for(error), str(error))
         # `value` is now the innermost layer.
         parsed = decoding.decode(value)
         if parsed is None:
             # Neither the key nor the first bytes show that it should be an object, so this is no damage.
             if self.keyspace.resource(key) is None and not value.startswith(PROTOBUF_MAGIC):
-                return Decoded(layers)
+                return DecodedValue(layers)
             fault = "damaged: the value is not a complete Kubernetes object"
-            return Decoded(layers, None, ExitCode.CORRUPT, fault)
+            return DecodedValue(layers, None, ExitCode.CORRUPT, fault)
         document = parsed.document
         if self.hides(value, key):
             identity = identify(value)
@@ -149,8 +149,8 @@ class Decoder:
                 "hidden": "--show-secrets shows the data of a Secret",
             }
         if parsed.damaged:
-            return Decoded(layers, document, ExitCode.CORRUPT, f"damaged: {parsed.warning}")
-        return Decoded(layers, document, warning=parsed.warning)
+            return DecodedValue(layers, document, ExitCode.CORRUPT, f"damaged: {parsed.warning}")
+        return DecodedValue(layers, document, warning=parsed.warning)
 
     def print_bytes(self, value: bytes, key: bytes, *, as_hex: bool = False) -> None:
         """Write the bytes. Raises InvalidInput for a Secret's data and, unless `as_hex`, for a terminal."""
@@ -180,19 +180,19 @@ class Decoder:
         return resource == ("", "secrets") or identity.is_secret or (unsure and b"Secret" in value)
 
 
-def _decoder(**values: Any) -> Decoder:
-    decoder = Decoder(**values)
+def _decoder(**values: Any) -> ValueDecoder:
+    decoder = ValueDecoder(**values)
     if decoder.chain is not None:
         # Each KMS v1 value takes a call to the plugin, so a scan skips them. These commands decrypt only a few.
         decoder.chain.reads_kms_v1 = True
     return decoder
 
 
-with_decoder = grouped(
+with_decoder = option_group(
     "decoder",
     _decoder,
     storage_prefix,
-    reworded(
+    with_other_help(
         encryption_config, "kube-apiserver's --encryption-provider-config, which has the keys."
     ),
     option("--show-secrets", "Show the data of Secrets.", is_flag=True),
@@ -222,7 +222,7 @@ def _given(file: str, is_hex: bool, etcd_key: bytes) -> tuple[bytes, bytes]:
         raise InvalidInput(name, "must consist of pairs of hex digits") from None
 
 
-with_value = grouped(
+with_value = option_group(
     "given",
     _given,
     click.Argument(["file"], default="-", type=click.Path(dir_okay=False)),
@@ -252,7 +252,7 @@ def _layer(value: bytes) -> dict[str, Any]:
             "declared_length": header.declared_length,
         }
     return {
-        console.camel_case(name): console.document_of(each)
+        console.camel_case(name): console.to_json_data(each)
         for name, each in details.items()
         if each not in ("", None)
     }

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.compression import object_writer
-from etcdmaint.cli.source.scanning import Scope
+from etcdmaint.cli.source.scanning import ScanOptions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.kube.resources import PODS
@@ -30,7 +30,7 @@ async def migrate(monkeypatch, generation, *, accept_changes=False, fault=None, 
     monkeypatch.setattr(object_writer, "ask_any_voter", AsyncMock(return_value=answer))
     monkeypatch.setattr(object_writer.CheckedWrite, "run", run)
     writer = object_writer.ObjectWriter(
-        SimpleNamespace(api=None, scope=Scope(Keyspace())),
+        SimpleNamespace(api=None, scope=ScanOptions(Keyspace())),
         SimpleNamespace(cluster=None),
         Resource("example.com", "v1", "databases", "Database"),
         accept_changes=accept_changes,
@@ -94,7 +94,7 @@ async def test_an_object_that_may_have_a_newer_revision_is_told_from_a_refused_o
     monkeypatch.setattr(object_writer, "ask_any_voter", AsyncMock(return_value=answer))
     monkeypatch.setattr(object_writer.CheckedWrite, "run", AsyncMock(side_effect=fault))
     monkeypatch.setattr("etcdmaint.rollout.migration.by_api._RETRY_FOR", 0)
-    plane = SimpleNamespace(api=None, scope=Scope(Keyspace()))
+    plane = SimpleNamespace(api=None, scope=ScanOptions(Keyspace()))
     etcd = SimpleNamespace(cluster=None)
     writer = object_writer.ObjectWriter(plane, etcd, PODS, accept_changes=False)
     for _ in range(2):
@@ -117,7 +117,7 @@ async def test_only_four_unanswered_writes_in_a_row_end_the_attempts(
     run = AsyncMock(side_effect=faults)
     monkeypatch.setattr(object_writer.CheckedWrite, "run", run)
     monkeypatch.setattr("etcdmaint.rollout.migration.by_api._RETRY_FOR", 0)
-    plane = SimpleNamespace(api=None, scope=Scope(Keyspace()))
+    plane = SimpleNamespace(api=None, scope=ScanOptions(Keyspace()))
     writer = object_writer.ObjectWriter(plane, None, PODS, accept_changes=False)
     await writer.write([PendingValue(1, b"/registry/pods/shop/%d" % n, 1) for n in range(8)])
     assert (run.call_count, writer.left.count) == (tried, left)

@@ -12,7 +12,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.compression import downgrade
-from etcdmaint.cli.source.scanning import ClusterReading
+from etcdmaint.cli.source.scanning import ClusterScan
 from etcdmaint.compression.frame import encode
 from etcdmaint.errors import KubeError
 from etcdmaint.kube.auth import access
@@ -75,7 +75,7 @@ def etcd(monkeypatch: pytest.MonkeyPatch) -> Etcd:
         assert not serializable
         source: Any = memory
         cluster: Any = None
-        yield ClusterReading(
+        yield ClusterScan(
             cluster, Scanner(source, clock=memory.clock, lock=Alone(), bytes_per_second=None), 5.0
         )
 

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.connect import facts, store
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import FIELD_MANAGER
 from tests.controlplane.certificates import CertificateAuthority
@@ -60,7 +60,7 @@ async def test_a_renewal_keeps_the_certificate_that_works_for_longer(ca, days, u
 
 async def test_an_existing_policy_is_not_written():
     api = holding(made("EtcdDefragPolicy", spec={"suspend": True}))
-    await store.store(api, made("EtcdDefragPolicy", spec={}))
+    await store.create_or_update(api, made("EtcdDefragPolicy", spec={}))
     assert api.writes == []
 
 
@@ -84,7 +84,9 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
         "maxTurn": "1m",
         "controlPlane": {"renewDeadline": "10s", "enforce": True},
     }
-    after, _ = await store.store(holding(before), made("EtcdConnection", spec=spec), given=given)
+    after, _ = await store.create_or_update(
+        holding(before), made("EtcdConnection", spec=spec), given=given
+    )
     assert after["spec"] == applied | {"controlPlane": {"renewDeadline": "10s"}}
 
 
@@ -110,7 +112,7 @@ def test_nothing_is_stored_in_another_cluster_or_without_the_crd(
     plane.objects["etcdconnections/kube-system/kube-etcd"] = made("EtcdConnection", spec={})
     plane.schema, plane.apply = AsyncMock(side_effect=NotFound("no kind")), AsyncMock()
     plane.create = AsyncMock()  # the Event of a failed Job
-    monkeypatch.setattr(Kubernetes, "access", AsyncMock())
+    monkeypatch.setattr(KubernetesOptions, "access", AsyncMock())
     monkeypatch.setattr(facts, "gather_facts", AsyncMock(return_value=facts.ConnectionFacts([])))
     if not is_own:
         plane.become_another_cluster()

@@ -127,8 +127,8 @@ class Pod:
             metrics=AsyncMock(return_value=SimpleNamespace(heap_goal_bytes=400 * MIB)),
         )
         target = Target(seeds=(Endpoint.parse(URL),), measure_host=self.measure_host)
-        options = ConnectionOptions(target, place=read_host_profile(self.profile, self.root))
-        return await hosts.survey(options, cluster)
+        options = ConnectionOptions(target, host_profile=read_host_profile(self.profile, self.root))
+        return await hosts.survey_this_host(options, cluster)
 
     async def record(self):
         measured = (await self.survey()).measurement
@@ -335,8 +335,8 @@ def key(member):
 
 
 def found(member=OWN, new=None, folder="/data", members=(OWN, OTHER)):
-    measured = measure.Measurement(member, new or record(), folder) if member else None
-    return {"kube-etcd": hosts.Survey(frozenset(map(key, members)), measured)}
+    measured = measure.HostMeasurement(member, new or record(), folder) if member else None
+    return {"kube-etcd": hosts.HostSurvey(frozenset(map(key, members)), measured)}
 
 
 def api_with(annotation=None):

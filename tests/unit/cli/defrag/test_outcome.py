@@ -11,7 +11,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, RunPhase
 from etcdmaint.cli.console import show
-from etcdmaint.cli.defrag.outcome import CODES, DefragResult, advise
+from etcdmaint.cli.defrag.outcome import CODES, DefragResult, print_run_advice
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow, RunOutcome, RunResult, RunState
 from etcdmaint.defrag.rule import DefragRule
@@ -171,7 +171,7 @@ def test_whatever_did_not_simply_work_ends_with_a_sentence(
     words: list[str],
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    advise(result(ending, **changes), DefragRule(), full=False, waited=False)
+    print_run_advice(result(ending, **changes), DefragRule(), full=False, waited=False)
     (told,) = capsys.readouterr().err.splitlines()
     for word in words:
         assert word in told
@@ -186,20 +186,24 @@ def test_whatever_did_not_simply_work_ends_with_a_sentence(
     ],
 )
 def test_a_run_that_has_waited_to_the_end_is_not_told_to_wait(ending, reason, is_over, capsys):
-    advise(result(ending, reason=reason, message="not now"), DefragRule(), waited=True, full=False)
+    print_run_advice(
+        result(ending, reason=reason, message="not now"), DefragRule(), waited=True, full=False
+    )
     told = capsys.readouterr().err
     assert ("--wait is over" in told, "--wait DURATION" in told) == (is_over, not is_over)
 
 
 def test_a_full_etcd_is_sent_to_rescue_and_not_to_all(capsys: pytest.CaptureFixture[str]) -> None:
-    advise(result(RunOutcome.ALARM_LEFT, rows=(SKIPPED,)), DefragRule(), full=False, waited=False)
+    print_run_advice(
+        result(RunOutcome.ALARM_LEFT, rows=(SKIPPED,)), DefragRule(), full=False, waited=False
+    )
     told = capsys.readouterr().err
     assert "etcdmaint rescue" in told
     assert "--all" not in told
 
 
 def test_what_worked_needs_no_last_sentence(capsys: pytest.CaptureFixture[str]) -> None:
-    advise(result(), DefragRule(), full=False, waited=False)
+    print_run_advice(result(), DefragRule(), full=False, waited=False)
     assert capsys.readouterr().err == ""
 
 
@@ -218,14 +222,14 @@ def test_a_run_in_which_nothing_was_due_says_what_it_would_take(
 ) -> None:
     """What there is, what the rule wants, and how to do it anyway."""
     row = replace(SKIPPED, db_size_in_use_before=308 << 20)
-    advise(result(rows=(row, row)), rule, full=False, waited=False)
+    print_run_advice(result(rows=(row, row)), rule, full=False, waited=False)
     told = capsys.readouterr().err
     assert "a member has at most 172Mi to give back, the rule wants " + wanted in told
 
 
 def test_a_name_that_the_certificate_lacks_is_mended_in_the_endpoints(capsys):
     message = f"its certificate is refused{SERVER_NAME_ADVICE}"
-    advise(
+    print_run_advice(
         result(RunOutcome.DEFERRED, reason="TLSFailed", message=message),
         DefragRule(),
         full=False,
@@ -248,7 +252,7 @@ def test_a_dry_run_says_what_would_be_done_and_its_document_keeps_the_outcome(ca
     dry = DefragResult(
         result(rows=(due, replace(SKIPPED, message="")), message=message, dry_run=True)
     )
-    dry.tell(wide=False)
+    dry.print_for_people(wide=False)
     assert capsys.readouterr().out.splitlines() == [
         "MEMBER   ROLE     OUTCOME           DB SIZE   IN USE   WOULD RECLAIM   WHY",
         "etcd-0   leader   WouldDefragment     480Mi     80Mi           400Mi   it is due",
@@ -266,7 +270,7 @@ def test_a_terminal_is_not_told_the_rule_for_each_member_if_none_is_due(
     is_terminal, wide, capsys, monkeypatch
 ) -> None:
     monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
-    DefragResult(result(rows=(SKIPPED,))).tell(wide=wide)
+    DefragResult(result(rows=(SKIPPED,))).print_for_people(wide=wide)
     told = " ".join(capsys.readouterr().out.split())
     assert "BelowThreshold" in told
     assert (SKIPPED.message in told) == (wide or not is_terminal)
@@ -274,5 +278,5 @@ def test_a_terminal_is_not_told_the_rule_for_each_member_if_none_is_due(
 
 def test_a_member_that_grew_has_reclaimed_nothing(capsys) -> None:
     grown = replace(DONE, db_size_after=481 << 20, reclaimed_bytes=-(1 << 20))
-    DefragResult(result(rows=(grown,))).tell(wide=False)
+    DefragResult(result(rows=(grown,))).print_for_people(wide=False)
     assert "480Mi 481Mi 0 2.5s" in " ".join(capsys.readouterr().out.split())

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.cli.diagnosis.identity import pinning_flags
-from etcdmaint.cli.options import Kubernetes, ObjectName
+from etcdmaint.cli.options import KubernetesOptions, ObjectName
 
 
 @pytest.mark.parametrize(
@@ -28,5 +28,5 @@ async def test_the_defaults_that_have_led_to_etcd_are_spelled_out(
     (path := tmp_path / "config").write_text(json.dumps(config))
     monkeypatch.setenv("KUBECONFIG", str(path))
     name = ObjectName("ops", "main") if is_way_to_etcd else None
-    connection = SimpleNamespace(pods=None, object_name=name, kubernetes=Kubernetes(**given))
+    connection = SimpleNamespace(pods=None, object_name=name, kubernetes=KubernetesOptions(**given))
     assert await pinning_flags(connection) == tuple(each.format(path) for each in flags)

@@ -13,8 +13,8 @@ from typing import Any, Self
 
 import pytest
 
-from etcdmaint.cli.console import document_of, show
-from etcdmaint.cli.diagnosis.cluster_report import ClusterReport, read_forecast, survey
+from etcdmaint.cli.console import show, to_json_data
+from etcdmaint.cli.diagnosis.cluster_report import ClusterReport, read_forecast, survey_members
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.compaction.manual import History
 from etcdmaint.defrag.locking.lock import HeldLock, LockValue
@@ -132,7 +132,7 @@ def test_alarms_are_told_of_the_member_that_raised_them() -> None:
     alarms = ("memberID:2  alarm:NOSPACE", "alarm:CORRUPT ")
     found = report({1: said(1, errors=alarms), 2: said(2, errors=alarms)})
     assert [member.alarms for member in found.members] == [(), ("NOSPACE",)]
-    assert document_of(found)["alarms"] == ["CORRUPT"]
+    assert to_json_data(found)["alarms"] == ["CORRUPT"]
 
 
 def test_an_empty_file_is_not_divided_by() -> None:
@@ -142,7 +142,7 @@ def test_an_empty_file_is_not_divided_by() -> None:
 
 def test_the_document_has_null_for_the_unknown_and_nothing_of_the_locks_inside() -> None:
     lock = LockValue(holder="ops@host boot=b pidns=1 pid=7 start=9", epoch="secret-epoch", member=2)
-    document = document_of(report({1: said(1), 2: HANGING}, lock=lock))
+    document = to_json_data(report({1: said(1), 2: HANGING}, lock=lock))
     assert document["clusterID"] == "0000000000c0ffee"
     known, unknown = document["members"]
     assert set(known) == set(unknown)
@@ -321,7 +321,7 @@ async def test_one_linearizable_read_tells_of_the_lock_and_of_reads(
 ) -> None:
     """Whoever answers; and a refusal for lack of rights is an answer."""
     cluster = Voters(*answers)
-    found = await survey(Opened(cluster))  # a stand-in of its shape
+    found = await survey_members(Opened(cluster))  # a stand-in of its shape
     assert (found.lock_error is None) is known
     assert (found.read_error is None) is answered
     assert cluster.metrics_timeouts == [2.0, 2.0]
@@ -351,7 +351,7 @@ async def test_with_an_etcdconnection_the_operators_forecast_is_told() -> None:
     found = await read_forecast(connection)
     assert found is not None
     assert found.in_use == "full in 31 h at this pace"
-    assert document_of(found)["inUseFullAt"] == "2026-01-02T00:00:00Z"
+    assert to_json_data(found)["inUseFullAt"] == "2026-01-02T00:00:00Z"
     assert found.file == "not known: the operator has not measured this etcd"
     for why in ("has not measured", "refused"):
         found = await read_forecast(connection)
@@ -384,7 +384,7 @@ NEXT = "`etcdmaint diagnose` says what to do."
 )
 def test_the_state_and_the_next_step_come_before_the_table(second, headline, capsys, monkeypatch):
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    report({1: said(1), 2: second}).tell(wide=False)
+    report({1: said(1), 2: second}).print_for_people(wide=False)
     first = capsys.readouterr().out.partition("\n\n")[0]
     assert first == f"{headline}\n{NEXT}" if headline else "MEMBER" in first
 
@@ -392,7 +392,7 @@ def test_the_state_and_the_next_step_come_before_the_table(second, headline, cap
 def test_a_lost_leader_comes_before_the_silent_member(capsys, monkeypatch):
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
     found = report({1: said(1, leader=0), 2: HANGING})
-    replace(found, read_error="no leader").tell(wide=False)
+    replace(found, read_error="no leader").print_for_people(wide=False)
     assert capsys.readouterr().out.startswith(
         "No member that answers is the leader, and reads fail."
     )

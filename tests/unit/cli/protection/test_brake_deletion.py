@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.brake import ETCD_BRAKES, Brake, BrakeScope
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.protection.brakes import objects as brakes
 from tests.unit.clock import START
 from tests.unit.kube.fakes import FakeApi
@@ -51,7 +51,7 @@ def after_first(api, call, change):
 @pytest.fixture
 def api(monkeypatch):
     api, policy = FakeApi(), brakes.BrakePolicy(automatic_resources=frozenset({"jobs.batch"}))
-    monkeypatch.setattr(Kubernetes, "api", lambda _: nullcontext(api))
+    monkeypatch.setattr(KubernetesOptions, "api", lambda _: nullcontext(api))
     monkeypatch.setattr(brakes, "read_policy", AsyncMock(return_value=policy))
     for brake in BRAKES.values():
         store(api, brake)

@@ -15,9 +15,9 @@ import pytest
 
 from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.cli.commands.rescue import _finish, _not_armed
-from etcdmaint.cli.protection.rescue_report import refused, result_of, show_plan
+from etcdmaint.cli.protection.rescue_report import refusal_result, rescue_result, show_plan
 from etcdmaint.cli.source import scanning, storage_prefix
-from etcdmaint.cli.source.scanning import ClusterReading
+from etcdmaint.cli.source.scanning import ClusterScan
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow, RunOutcome, RunOver, RunResult, RunState
 from etcdmaint.errors import ConnectionLost
@@ -52,7 +52,7 @@ from tests.unit.storage.memory import Alone, MemoryEtcd
 def test_a_rescue_that_is_refused_says_why_and_once_that_nothing_was_touched(
     capsys: pytest.CaptureFixture[str], ending: RunOutcome, refusal: str, told: str, code: int
 ) -> None:
-    assert _finish(refused(RunOver(ending, "", refusal)), "table") == code
+    assert _finish(refusal_result(RunOver(ending, "", refusal)), "table") == code
     assert capsys.readouterr().err == f"etcdmaint: {told}"
 
 
@@ -67,7 +67,9 @@ def test_a_rescue_that_is_refused_says_why_and_once_that_nothing_was_touched(
 )
 def test_beside_a_silent_member_only_what_can_work_is_advised(reason, leader, errors, words):
     answers = [status(1, leader=leader, errors=errors)]
-    advice = refused(RunOver(RunOutcome.DEFERRED, reason, "member m2 is silent"), answers).advice
+    advice = refusal_result(
+        RunOver(RunOutcome.DEFERRED, reason, "member m2 is silent"), answers
+    ).advice
     assert words in advice
     assert ("member remove" in advice or "--accept-down" in advice) is (words == "--accept-down")
 
@@ -88,7 +90,7 @@ def test_an_alarm_that_stays_leads_to_the_steps_for_a_deletion(
 ) -> None:
     """`diagnose` knows what can be deleted now."""
     rescued = RescueOutcome(RunOutcome.ALARM_LEFT, "AlarmArmed", "NOSPACE stays armed")
-    assert _finish(result_of(rescued, largest=()), "table") == 4
+    assert _finish(rescue_result(rescued, largest=()), "table") == 4
     told = capsys.readouterr()
     assert "delete what is not needed, then run this again. `etcdmaint diagnose` has" in told.err
 
@@ -128,7 +130,7 @@ def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_specia
         rows=rows,
         notes=(note, RunNote(NoteReason.OTHER, "A warning")),
     )
-    result = result_of(
+    result = rescue_result(
         RescueOutcome(ending, "", message, runs=(RunResult(state, ending),)), largest=()
     )
     _finish(result, "table")
@@ -168,7 +170,7 @@ class Counted:
         self.ending, self.leases = RunOutcome.DONE, ""
         self._etcdmaint = etcdmaint
         monkeypatch.setattr(rescue, "Rescue", lambda *_, **__: self)
-        monkeypatch.setattr(storage_prefix, "detected", lambda expected, *_: expected)
+        monkeypatch.setattr(storage_prefix, "detect_keyspace", lambda expected, *_: expected)
         monkeypatch.setattr(scanning, "reading_cluster", self._reading)
         monkeypatch.setattr(RequestPipeline, "measured", self._link)
         monkeypatch.setattr("etcdmaint.cli.commands.rescue._many_leases", self._many_leases)
@@ -186,10 +188,10 @@ class Counted:
         return RescueOutcome(self.ending, "Reason", "This is how it ended")
 
     @asynccontextmanager
-    async def _reading(self, *_: object) -> AsyncIterator[ClusterReading]:
+    async def _reading(self, *_: object) -> AsyncIterator[ClusterScan]:
         cluster: Any = SimpleNamespace()
         source: Any = self.etcd
-        yield ClusterReading(
+        yield ClusterScan(
             cluster,
             Scanner(source, clock=self.etcd.clock, lock=Alone(), bytes_per_second=None),
             5.0,

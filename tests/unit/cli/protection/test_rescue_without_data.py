@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.commands.rescue import _not_armed
-from etcdmaint.cli.protection.rescue_report import refused, result_of
+from etcdmaint.cli.protection.rescue_report import refusal_result, rescue_result
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.errors import TLSFailed
@@ -57,7 +57,7 @@ def test_an_etcd_that_exits_after_the_plan_leads_to_diagnose(model, monkeypatch)
     ("reason", "is_named"), [("ConnectionLost", True), ("AuthenticationFailed", False)]
 )
 def test_only_silence_leads_to_diagnose(reason, is_named):
-    result = result_of(
+    result = rescue_result(
         RescueOutcome(RunOutcome.FAILED, reason, "it failed"), flags="--profile=k3s", largest=()
     )
     assert (WITH_PROFILE in result.advice) == is_named
@@ -71,7 +71,7 @@ def test_a_refused_certificate_keeps_its_own_advice(model, monkeypatch):
 
 def test_a_member_that_is_left_alone_leads_to_diagnose():
     refusal = RunOver(RunOutcome.DEFERRED, "MemberUnreachable", "member m2 is silent")
-    assert WITH_PROFILE in refused(refusal, [status(1, leader=0)], "--profile=k3s").advice
+    assert WITH_PROFILE in refusal_result(refusal, [status(1, leader=0)], "--profile=k3s").advice
 
 
 @pytest.mark.parametrize(("head", "is_empty"), [(1, True), (2, False)])

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint import errors
 from etcdmaint.api.vocabulary import LOCK_KEY
-from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.compression.frame import encode
 from etcdmaint.etcd.local.disk import LocalDisks, MeasuredDisk
 from etcdmaint.purge.deletion import etcd_run
@@ -27,7 +27,9 @@ REPORTS = "reports.example.com"
 @pytest.fixture
 def plane(etcdmaint, monkeypatch):
     plane = FakePlane(etcdmaint, monkeypatch)
-    monkeypatch.setattr(Kubernetes, "api", lambda *_: pytest.fail("it has asked an API server"))
+    monkeypatch.setattr(
+        KubernetesOptions, "api", lambda *_: pytest.fail("it has asked an API server")
+    )
     return plane
 
 

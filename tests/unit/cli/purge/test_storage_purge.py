@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.names import Resource
-from etcdmaint.cli.purge.result import Purged
+from etcdmaint.cli.purge.result import PurgeReport
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Rejected, Unavailable
@@ -141,8 +141,8 @@ GONE = {"kind": "Status", "metadata": {}}
 
 def delete(
     answer: Callable[[str, int], dict[str, Any] | KubeError], names: list[str]
-) -> tuple[Purged, Answering]:
-    api, result = Answering(answer), Purged("configmaps", dry_run=False, matched=len(names))
+) -> tuple[PurgeReport, Answering]:
+    api, result = Answering(answer), PurgeReport("configmaps", dry_run=False, matched=len(names))
     deleter = ApiDeleter(api, CONFIG_MAPS, FakeClock(), 100, result)  # type: ignore[arg-type]  # all that it asks
     asyncio.run(deleter.delete([(Location("", "configmaps", "shop", name), 7) for name in names]))
     return result, api

@@ -11,7 +11,7 @@ import pytest
 from etcdmaint.cli.commands import storage_get
 from etcdmaint.cli.storage.export_reading import ExportReader
 from etcdmaint.cli.storage.key_reader import MAX_GAP, MemberKeyReader, SearchLimitReached
-from etcdmaint.cli.storage.stored_object import Decoder
+from etcdmaint.cli.storage.stored_object import ValueDecoder
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput, NoLeader, RevisionCompacted
 from etcdmaint.etcd.types import Header, Member, RangeResult
@@ -236,7 +236,7 @@ async def test_a_history_says_where_its_search_has_stopped(
     if exists:
         write(cluster, key, b"last")
     reader = await limited_reader(cluster)
-    decoder = Decoder(Keyspace(), None, show_secrets=False)
+    decoder = ValueDecoder(Keyspace(), None, show_secrets=False)
     assert await storage_get._history(reader, key, decoder, None) == code
     note = " ".join(capsys.readouterr().err.split())
     assert f"stops at revision {cluster.etcd.revision - MAX_READS + 1}," in note

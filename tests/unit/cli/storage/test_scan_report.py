@@ -14,7 +14,7 @@ import pytest
 
 from etcdmaint.cli import console
 from etcdmaint.cli.commands import storage_scan
-from etcdmaint.cli.source.scanning import ClusterReading, watched
+from etcdmaint.cli.source.scanning import ClusterScan, show_scan_progress
 from etcdmaint.compression import frame
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Header, Member, MemberStatus
@@ -47,9 +47,9 @@ def etcd(monkeypatch: pytest.MonkeyPatch) -> MemoryEtcd:
         )
         source: Any = memory
         scanner = Scanner(source, clock=memory.clock, lock=Alone(), bytes_per_second=None)
-        yield ClusterReading(cluster, scanner, 5.0)
+        yield ClusterScan(cluster, scanner, 5.0)
 
-    monkeypatch.setattr(storage_scan, "reading", opened)
+    monkeypatch.setattr(storage_scan, "open_scan", opened)
     for number in range(10):
         memory.put(b"/registry/pods/ns/%d" % number, objects.protobuf())
     return memory
@@ -190,5 +190,5 @@ def test_the_progress_gives_the_work_and_no_time(monkeypatch, keys):
     monkeypatch.setattr(
         console, "ProgressLine", lambda line: Mock(shown=lambda: lines.append(line()))
     )
-    watched(ScanProgress(keys=keys, bytes=2 << 20, expected_keys=2000))
+    show_scan_progress(ScanProgress(keys=keys, bytes=2 << 20, expected_keys=2000))
     assert re.fullmatch(rf"{keys} of about 2000 keys, 2Mi, \S+/s", lines[0])

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.cli.commands import storage_estimate
-from etcdmaint.cli.source.scanning import ClusterReading
+from etcdmaint.cli.source.scanning import ClusterScan
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, MemberStatus
 from etcdmaint.storage.scan import Scanner
@@ -56,11 +56,11 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> Cluster:
     async def opened(*_: object) -> AsyncIterator[Any]:
         source: Any = cluster.memory
         among: Any = cluster
-        yield ClusterReading(
+        yield ClusterScan(
             among, Scanner(source, clock=source.clock, lock=Alone(), bytes_per_second=None), 5.0
         )
 
-    monkeypatch.setattr(storage_estimate, "reading", opened)
+    monkeypatch.setattr(storage_estimate, "open_scan", opened)
     return cluster
 
 

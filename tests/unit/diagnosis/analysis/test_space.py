@@ -374,7 +374,7 @@ def test_a_group_that_explains_almost_nothing_is_not_blamed(capsys, alarms, perc
     group = ObjectGroup("\\xff*", objects=10, bytes=percent * MIB + 10_000, percent=percent)
     diagnosed(
         FILLED, alarms=alarms, live_bytes=99 * MIB, history_bytes=0, largest_groups=(group,)
-    ).tell(wide=False)
+    ).print_for_people(wide=False)
     told = capsys.readouterr().out
     assert "Cause: live data." in told
     assert ("xff" in told) is is_named

@@ -113,7 +113,7 @@ def status(minute):
 
 
 def test_without_evidence_it_shows_what_the_operator_has_found(capsys):
-    conclude(with_reported(FACTS, status("07:58"), NOW), 1.0).tell(wide=False)
+    conclude(with_reported(FACTS, status("07:58"), NOW), 1.0).print_for_people(wide=False)
     screen = " ".join(capsys.readouterr().out.split())
     assert "The operator reports: New jobs." in screen
     assert (
@@ -173,7 +173,7 @@ def test_slow_disks_are_one_finding_with_the_worst_figure_and_the_contents_still
     assert finding.summary.endswith(
         "20 fsyncs of the log took 300.0 ms on average, at least 20 of them over 10 ms. It also affects m1."
     )
-    found.tell(wide=False)
+    found.print_for_people(wide=False)
     screen = capsys.readouterr().out
     assert ("of the quota" in screen, "Live data in events/default" in screen) == (True, True)
 

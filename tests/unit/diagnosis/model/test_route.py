@@ -9,7 +9,7 @@ import pytest
 from etcdmaint.api.connection import EtcdConnectionStatus
 from etcdmaint.cli.commands.diagnose import _with_flags
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.cli.options import Kubernetes, ObjectName
+from etcdmaint.cli.options import KubernetesOptions, ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
@@ -81,7 +81,7 @@ def joined(connection, prefix=b"/registry"):
 
 def test_commands_get_the_installers_kubeconfig_that_was_compared_with_etcd(monkeypatch):
     monkeypatch.setenv("KUBECONFIG", "/elsewhere")
-    kubernetes = Kubernetes(otherwise="/admin.conf")
+    kubernetes = KubernetesOptions(otherwise="/admin.conf")
     connection = ConnectionOptions(Target(seeds=()), kubernetes=kubernetes, flags="--profile=k3s")
     compared, found = f"--kubeconfig={connection.named_kubernetes.kubeconfig}", joined(connection)
     assert found.command_builder.command_for_stored_cluster("kubectl") == f"kubectl {compared}"

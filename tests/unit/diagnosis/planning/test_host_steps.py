@@ -9,7 +9,7 @@ import pytest
 
 from etcdmaint.cli import console
 from etcdmaint.cli.diagnosis.report import conclude, without_connection
-from etcdmaint.cli.diagnosis.with_file import with_file
+from etcdmaint.cli.diagnosis.with_file import diagnosis_with_member_file
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel, ObjectGroup
 from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.errors import MemberUnreachable
@@ -74,7 +74,7 @@ SCREENS = {
 @pytest.mark.parametrize("name", SCREENS)
 def test_the_output_is_the_one_that_was_reviewed(capsys, monkeypatch, name):
     monkeypatch.setattr(console, "terminal_width", lambda _: 100)
-    conclude(SCREENS[name], 1.0).tell(wide=False)
+    conclude(SCREENS[name], 1.0).print_for_people(wide=False)
     text, file = capsys.readouterr().out, Path(__file__).with_name("screens") / f"{name}.txt"
     if os.environ.get("ETCDMAINT_REWRITE"):
         file.write_text(text)
@@ -179,7 +179,7 @@ def test_a_reset_is_offered_only_if_the_file_has_room(profile, size, state):
     asked = without_majority(profile)
     file = file_of(profile, servers=3, size=size)
     file = file if state is FindingLevel.READ_ONLY else replace(file, alarms=frozenset())
-    found, _ = with_file(conclude(asked, 1.0), asked, file)
+    found, _ = diagnosis_with_member_file(conclude(asked, 1.0), asked, file)
     offered = re.search("cluster-reset|force-new-cluster|snapshot restore", str(found.plan.steps))
     assert (found.state, bool(offered)) == (state, state is FindingLevel.NO_MAJORITY)
 
@@ -191,7 +191,7 @@ def test_roots_file_is_given_back_before_a_reset_is_offered(one_answers):
     wrong = WrongOwner(Path("/etcd/member"), 997, 997, (Path("/etcd/member/snap/db"),), 0)
     files = replace(file.file, in_directory=True, wrong_owner=wrong)
     file = replace(file, alarms=frozenset(), file=files)
-    found, _ = with_file(
+    found, _ = diagnosis_with_member_file(
         conclude(asked, 1.0), asked if one_answers else DiagnosisFacts(members=()), file
     )
     first, *others = found.plan.steps
@@ -207,7 +207,7 @@ def test_roots_file_is_given_back_before_a_reset_is_offered(one_answers):
 def test_no_reset_is_offered_once_the_first_of_three_full_servers_has_its_quota(profile):
     asked = without_majority(profile)
     raised = replace(file_of(profile, servers=3), members=(member("db", 2048, 2040, quota=4096),))
-    found, _ = with_file(conclude(asked, 1.0), asked, raised)
+    found, _ = diagnosis_with_member_file(conclude(asked, 1.0), asked, raised)
     assert "The other servers may still be full" in str(found.plan.steps)
     assert not re.search("cluster-reset|snapshot restore", str(found.plan.steps))
 
@@ -215,20 +215,20 @@ def test_no_reset_is_offered_once_the_first_of_three_full_servers_has_its_quota(
 def test_an_old_alarm_in_a_file_with_room_says_nothing_of_a_cluster_that_works():
     asked = DiagnosisFacts(members=(member(), member("m1"), down("m2")), quorum_read_succeeded=True)
     told = conclude(asked, 1.0)
-    assert with_file(told, asked, file_of(servers=3, size=500))[0] is told
+    assert diagnosis_with_member_file(told, asked, file_of(servers=3, size=500))[0] is told
 
 
 @pytest.mark.parametrize("profile", INSTALLER_BY_PROFILE)
 def test_a_full_file_does_not_hide_that_members_are_missing(profile):
     asked = without_majority(profile)
     told = conclude(asked, 1.0)
-    found, _ = with_file(told, asked, file_of(profile, servers=3))
+    found, _ = diagnosis_with_member_file(told, asked, file_of(profile, servers=3))
     assert found.findings[1].summary == told.findings[0].summary
 
 
 def test_the_quota_of_a_member_that_answers_is_not_lowered():
     asked = replace(without_majority("k3s"), members=(member("m1", quota=8192), down("m2")))
-    found, _ = with_file(conclude(asked, 1.0), asked, file_of(servers=3))
+    found, _ = diagnosis_with_member_file(conclude(asked, 1.0), asked, file_of(servers=3))
     assert f"quota-backend-bytes={8 * GIB}]" in found.plan.steps[0].command
 
 
@@ -237,7 +237,7 @@ def test_the_quota_of_a_member_that_answers_does_not_lower_one_that_waits_for_a_
     file = replace(
         file_of(servers=3), installer=replace(INSTALLER_BY_PROFILE["k3s"], pending_quota=8 * GIB)
     )
-    found, _ = with_file(conclude(asked, 1.0), asked, file)
+    found, _ = diagnosis_with_member_file(conclude(asked, 1.0), asked, file)
     assert f"quota-backend-bytes={8 * GIB}]" in found.plan.steps[0].command
 
 
@@ -245,7 +245,7 @@ def beside_silence(file):
     silence = without_connection(
         MemberUnreachable("no answer"), 1.0, leaderless=False, login=False, way=""
     )
-    return with_file(silence, DiagnosisFacts(members=()), file)[0]
+    return diagnosis_with_member_file(silence, DiagnosisFacts(members=()), file)[0]
 
 
 def test_a_file_that_explains_no_outage_adds_no_step():

@@ -276,7 +276,7 @@ def screen(capsys, monkeypatch):
     monkeypatch.setattr(console, "terminal_width", lambda _: 100)
 
     def screen(facts, wide=False):
-        conclude(facts, 1.0).tell(wide=wide)
+        conclude(facts, 1.0).print_for_people(wide=wide)
         return capsys.readouterr().out
 
     return screen

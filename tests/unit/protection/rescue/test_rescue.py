@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.cli.protection.rescue_report import result_of
+from etcdmaint.cli.protection.rescue_report import rescue_result
 from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import RPCTimeout
@@ -154,7 +154,7 @@ def test_history_goes_first_unless_the_copy_is_known_to_fit(volume_size):
 def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():
     world = full(live=True)
     world.members[2].db_size = 2450 * MIB
-    done = result_of(timeless(heal(world, FakeHistory(world, volume_size=2500 * MIB))), ())
+    done = rescue_result(timeless(heal(world, FakeHistory(world, volume_size=2500 * MIB))), ())
     assert (done.reason, asked(world)) == ("NoDiskSpace", [1, 0, 1])
     assert ("m2" in done.message, "enlarge" in done.advice) == (True, True)
 
@@ -163,7 +163,7 @@ def test_the_advice_on_live_data_says_where_flags_are_only_where_that_applies():
     world = full(live=True)
     done = replace(timeless(heal(world, FakeHistory(world))), ending=RunOutcome.ALARM_LEFT, runs=())
     for profile, caveat in (("", ["--config-file"]), ("kubeadm", []), ("k3s", ["etcd-arg"])):
-        advice = result_of(done, (), profile=profile).advice
+        advice = rescue_result(done, (), profile=profile).advice
         assert advice.startswith("live data fills")
         assert [each for each in ("--config-file", "etcd-arg") if each in advice] == caveat
 
@@ -186,7 +186,7 @@ def test_a_defect_of_defragmentation_blocks_only_that_until_each_release_is_allo
         assert (done.ending, seen.cut, asked(world)) == (RunOutcome.UNSAFE, HEAD, [0, 0, 0])
         assert (
             "--allow-unsafe-version 3.5.4 --allow-unsafe-version 3.5.5"
-            in result_of(done, ()).advice
+            in rescue_result(done, ()).advice
         )
         for allowed, ending in (("3.5.5", RunOutcome.UNSAFE), ("3.5.4,3.5.5", RunOutcome.DONE)):
             done = await rescuing(world, seen, allow_unsafe_version=allowed).carry_out(0)

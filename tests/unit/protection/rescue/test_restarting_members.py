@@ -8,7 +8,7 @@ from fractions import Fraction
 
 import pytest
 
-from etcdmaint.cli.protection.rescue_report import result_of
+from etcdmaint.cli.protection.rescue_report import rescue_result
 from etcdmaint.defrag.presence import MemberPresence
 from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.rule import DefragRule, MemberSizes
@@ -331,7 +331,9 @@ def test_a_person_learns_that_the_member_accepted_as_down_runs(monkeypatch, room
     async def main():
         world = full(live=True)
         CutOff(world, monkeypatch, room).member.stopped = True
-        return result_of(await by_a_person(world, accept_down=frozenset({"m3"})).carry_out(0), ())
+        return rescue_result(
+            await by_a_person(world, accept_down=frozenset({"m3"})).carry_out(0), ()
+        )
 
     result = timeless(main())
     assert (result.exit_code, "make it reachable" in result.advice) == (code, bool(code))
