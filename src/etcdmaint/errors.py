@@ -127,8 +127,8 @@ class EtcdError(EtcdmaintError):
     """An RPC to etcd failed.
 
     `code` is the name of the gRPC status, such as `UNAVAILABLE`. `details` is etcd's own text, and never text
-    from a peer that is not etcd. `endpoint` is the address that was called. `unreachable_reason` is what the connection
-    showed, if the class does not say it: `etcd.reachability.why_unreachable` reads it.
+    from a peer that is not etcd. `endpoint` is the address that was called. `unreachable_reason` is
+    what the connection showed, if the class does not say it: `etcd.reachability.why_unreachable` reads it.
     """
 
     reason = "RPCFailed"

@@ -37,10 +37,10 @@ def on_a_busy_machine(monkeypatch):
 def without_haste(monkeypatch):
     """On a busy machine, time would end the sample or reduce its effort. The unit tests have these limits."""
     for limit in (
-        "_inventory._READ_SECONDS",
-        "_old_revisions.estimate._SLOW_SECONDS",
-        "_old_revisions.estimate._USUAL_SECONDS",
-        "_old_revisions.estimate._MAX_SECONDS",
+        "measuring.inventory._READ_SECONDS",
+        "old_revisions.estimate._SLOW_SECONDS",
+        "old_revisions.estimate._USUAL_SECONDS",
+        "old_revisions.estimate._MAX_SECONDS",
     ):
         monkeypatch.setattr(f"etcdmaint.diagnosis.{limit}", HOUR)
 

@@ -6,7 +6,8 @@ deliberately has no field that would show how well one resource compresses.
 
 A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
 
-`valid_unique_rows(Model, key)` validates a list of rows. It drops those that are invalid, or repeat an earlier `key`.
+`valid_unique_rows(Model, key)` validates a list of rows.
+It drops those that are invalid, or repeat an earlier `key`.
 """
 
 from __future__ import annotations

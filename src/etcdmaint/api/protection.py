@@ -51,7 +51,10 @@ class QuotaProtectionSpec(SpecModel):
 
     @property
     def keep_seconds_when_critical(self) -> float:
-        """The seconds to keep if `keep_seconds` does not fit. A `minHistory` that is set alone applies here too."""
+        """The seconds to keep if `keep_seconds` does not fit.
+
+        A `minHistory` that is set alone applies here too.
+        """
         given = filter(None, (self.min_history, self.min_history_when_critical))
         return min(given, default=MIN_CRITICAL_HISTORY_SECONDS)
 

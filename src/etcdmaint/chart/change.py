@@ -70,9 +70,9 @@ class ManagedObject:
 class ObjectChange:
     """What the Job writes to one object.
 
-    It takes the fields in `take_over_from` from the listed owners, applies the fields in `fields_to_apply`, and stores
-    `record`. `resulting_fields` is the whole spec afterwards. A change with `conflicts`, one sentence each, must not be
-    written.
+    It takes the fields in `take_over_from` from the listed owners, applies the fields in
+    `fields_to_apply`, and stores `record`. `resulting_fields` is the whole spec afterwards. A change with
+    `conflicts`, one sentence each, must not be written.
     """
 
     managed: ManagedObject
@@ -99,8 +99,8 @@ def record_or_default(
 ) -> LastAppliedRecord:
     """Return the object's record. For an object without one, return a record that changes nothing by itself.
 
-    `main_record` is the record of the main EtcdConnection, if that has one. An object without a record takes from it
-    whether the installation is protected.
+    `main_record` is the record of the main EtcdConnection, if that has one. An object without a record
+    takes from it whether the installation is protected.
     """
     if record := LastAppliedRecord.from_annotation(managed.live_object):
         # The mode `off` wrote this record before the host was read. Complete it now.

@@ -11,10 +11,11 @@ exceptions:
 
 In a set of fields, None means that the field is unset. Begin with `decide`.
 
-The object `it` has its fields by source: `live_fields` is what it has now (`live_object` is the whole object, and empty for
-a new one), `values` what the chart asks for, `flags` what `connect.extraArgs` sets, `found` what was read from
-the control-plane *host*, and `preset_fields` what `connect --protect` sets. `last` is the *record*, an annotation with
-what the last Job has applied. Its `replaced` has what each field would be without the mode and the values.
+The object `it` has its fields by source: `live_fields` is what it has now (`live_object` is the whole object,
+and empty for a new one), `values` what the chart asks for, `flags` what `connect.extraArgs` sets, `found` what
+was read from the control-plane *host*, and `preset_fields` what `connect --protect` sets. `last` is
+the *record*, an annotation with what the last Job has applied.
+Its `replaced` has what each field would be without the mode and the values.
 FIELD_MANAGER is the manager under which `etcdmaint connect` writes.
 """
 

@@ -4,8 +4,8 @@ The objects are an EtcdConnection and an EtcdDefragPolicy for the main etcd, and
 Events. Each carries a *record*: an annotation with what the last Job has applied. `etcdmaint connect` calls
 `apply_values`.
 
-An object's `live_object` is what the API server has now, and is empty if it does not exist. A connection's `fields_from_host`
-is what was read from the control-plane host, and None if that etcd was not reached.
+An object's `live_object` is what the API server has now, and is empty if it does not exist. A connection's
+`fields_from_host` is what was read from the control-plane host, and None if that etcd was not reached.
 """
 
 from __future__ import annotations
@@ -143,8 +143,8 @@ async def _plan(
     connection_values = flatten(values.connection)
     shared = {path: value for path, value in connection_values.items() if is_below(path, *_SHARED)}
     main_connection = await _connection(api, main, connection_values)
-    # `record` is the main connection's record as it is stored. `last` is what `record_or_default` makes of it, also
-    # if there is none.
+    # `record` is the main connection's record as it is stored. `last` is what `record_or_default`
+    # makes of it, also if there is none.
     record = LastAppliedRecord.from_annotation(main_connection.live_object)
     survivor = None
     if values.policy and not main_connection.live_object:

@@ -4,11 +4,13 @@ Those are the *other owners*, by `metadata.managedFields`. The chart's Job leave
 reports a conflict. Only the mode `off` (the chart's value connect.mode) overrides them, because it promises
 that etcd is not changed. It gives them back when it ends.
 
-`managed` is the object: `managed.live_object` as the API server has it now, and `managed.live_fields` the fields of that spec by path.
+`managed` is the object: `managed.live_object` as the API server has it now, and `managed.live_fields` the
+fields of that spec by path.
 `last_record` is the record in which the last Job has stored what it applied.
 
-The Job writes as CHART_MANAGER, and `etcdmaint connect` as FIELD_MANAGER. `last_record.inherited` is what the latter
-had set before the first record. A *patch* is another owner's setting from after the Job applied a value.
+The Job writes as CHART_MANAGER, and `etcdmaint connect` as FIELD_MANAGER. `last_record.inherited` is
+what the latter had set before the first record.
+A *patch* is another owner's setting from after the Job applied a value.
 """
 
 from __future__ import annotations

@@ -38,7 +38,8 @@ async def is_release_at_job_revision(api: KubeApi, log: JobLog, values: ChartVal
         )
         if nested_mapping(wanted, "data").get("hash") != revision.hash:
             log.print_note(
-                f"This Job applies no values: Job {nested_mapping(wanted, 'data').get('job')} has superseded it."
+                f"This Job applies no values: "
+                f"Job {nested_mapping(wanted, 'data').get('job')} has superseded it."
             )
             return False
         # kustomize updates a ConfigMap's name in the Job's Role, but not a Deployment's. So the Job has no

@@ -1,8 +1,8 @@
 """Writes the objects of the Helm chart's Job to the API server, and manages who owns their fields.
 
-The Job first decides an `ObjectChange` for each object, and `apply_change` then carries it out by server-side apply. A
-field's *owners* are its field managers in `managedFields`. The *record* is an annotation in which the Job
-remembers what it has applied.
+The Job first decides an `ObjectChange` for each object, and `apply_change` then carries it out by
+server-side apply. A field's *owners* are its field managers in `managedFields`. The *record* is an annotation
+in which the Job remembers what it has applied.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Keeps one line at the bottom of a terminal that says what the command does now.
 
-Work names itself with `show_activity`, and the innermost work is shown. A thread draws the line, so it also moves
-while the event loop or the main thread is busy. Whatever else writes to the terminal does so within `pause_progress_for`.
+Work names itself with `show_activity`, and the innermost work is shown. A thread draws the line, so it
+also moves while the event loop or the main thread is busy.
+Whatever else writes to the terminal does so within `pause_progress_for`.
 """
 
 from __future__ import annotations

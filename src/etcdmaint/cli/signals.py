@@ -1,7 +1,7 @@
 """Runs a command's coroutine, and handles Ctrl-C, SIGTERM and a closed terminal (SIGHUP) meanwhile.
 
-With `run`, a signal cancels the work. `finish_at_safe_point` is for work that changes a cluster, because etcd cannot be asked
-to stop: the first signal has the work stop at a safe point, and the second ends it at once.
+With `run`, a signal cancels the work. `finish_at_safe_point` is for work that changes a cluster, because etcd
+cannot be asked to stop: the first signal has the work stop at a safe point, and the second ends it at once.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@ to compact, and a mirror copies the key without the compaction. So an *announcem
 shows the compaction. `Progress` adds the announcements. Only the operator's leading replica calls `confirm`.
 
 The `observer` observes how far etcd is compacted. Its `evidence` is None before the first observation. Then
-`evidence.revision` is known to be compacted, and `evidence.oldest_readable_revision` is a revision that could still be read.
+`evidence.revision` is known to be compacted, and `evidence.oldest_readable_revision` is a revision that could
+still be read.
 """
 
 from __future__ import annotations
@@ -47,8 +48,8 @@ class Announcement:
 class AnnouncementTracker:
     """The compactions of one store that are known to be carried out, and the announcements after them.
 
-    `record_compaction` sets `is_current` and clears `is_broken`. `confirm` does the reverse when etcd shows that an
-    overdue announcement is not carried out. Neither is set while nothing is known yet.
+    `record_compaction` sets `is_current` and clears `is_broken`. `confirm` does the reverse when etcd
+    shows that an overdue announcement is not carried out. Neither is set while nothing is known yet.
     """
 
     clock: Clock
@@ -106,8 +107,8 @@ class AnnouncementTracker:
     ) -> None:
         """Settle announcements by what the observer knows, and ask etcd if they have waited too long.
 
-        It sets `is_broken` if the oldest is still not carried out after two intervals. `current_revision` is a recent
-        revision of the store.
+        It sets `is_broken` if the oldest is still not carried out after two intervals.
+        `current_revision` is a recent revision of the store.
         """
         self.is_followed = True
         if observer.evidence is not None:

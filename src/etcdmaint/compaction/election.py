@@ -62,7 +62,8 @@ class ElectionState:
     """What one compactor remembers from round to round.
 
     `version` is the key's version that it expects to find, or 0 for no key. `revision` is the store's revision
-    at its last round, or 0 before the first. `may_not_compact` means that etcd lets it write the key, but not compact.
+    at its last round, or 0 before the first.
+    `may_not_compact` means that etcd lets it write the key, but not compact.
     It must not win then, because no compactor would compact in that interval.
     """
 
@@ -128,7 +129,8 @@ def _round_after_read(result: RoundResult, kv: KeyValue | None, current_revision
 def announced_revision(kv: KeyValue | None, current_revision: int) -> int | None:
     """Return the revision that the key announces as compacted: 0 for no key, and None for an invalid value.
 
-    `current_revision` is the store's revision. A value above it is invalid, because nothing there can be compacted.
+    `current_revision` is the store's revision.
+    A value above it is invalid, because nothing there can be compacted.
     """
     if kv is None:
         return 0

@@ -2,7 +2,8 @@
 
 The compactor feeds it with its own rounds, and with each change of the key `compact_rev_key`. The operator
 reads it for the status and the metrics. The key *announces* a compaction before it is carried out, so another
-client's write shows only that the election goes on. `Progress.announcements` has what etcd is known to have done.
+client's write shows only that the election goes on.
+`Progress.announcements` has what etcd is known to have done.
 It `is_current` if a compaction was confirmed since the start and the last stall, and `is_broken` if etcd has
 carried out no announcement for two intervals. A *round* is one election, which is `wrote_key` if this compactor
 has written the key.

@@ -73,20 +73,28 @@ _BY_REASON: Final = {
 _AGAIN: Final = "Then create a new EtcdDefrag."
 _NEXT_STEPS: Final = {
     NoSpaceBlocker.DAMAGED: "Do not defragment or disarm: a member's data may be damaged. Run {diagnose}.",
-    NoSpaceBlocker.IN_FLIGHT: "A member may still be defragmenting. Start nothing until {status} shows it idle.",
+    NoSpaceBlocker.IN_FLIGHT: (
+        "A member may still be defragmenting. Start nothing until {status} shows it idle."
+    ),
     NoSpaceBlocker.OTHER_CLIENT: "Another client may be at work. Let it finish, and then run {diagnose}.",
     NoSpaceBlocker.HOLD: "Stop the client that fills etcd, which {diagnose} names. Then run {rescue}.",
-    NoSpaceBlocker.UNSAFE_RELEASE: "Upgrade etcd: defragmenting this release can lose data. The run's message says "
-    "how to accept that risk instead.",
+    NoSpaceBlocker.UNSAFE_RELEASE: (
+        "Upgrade etcd: defragmenting this release can lose data. The run's message says "
+        "how to accept that risk instead."
+    ),
     NoSpaceBlocker.NO_DISK_SPACE: f"Make room on the disk of the member that the run's message names. {_AGAIN}",
     NoSpaceBlocker.NO_PERMISSION: f"Give the operator's etcd user the role root. {_AGAIN}",
     NoSpaceBlocker.UNREADABLE: "Bring that member back. If you cannot, run {diagnose}.",
     NoSpaceBlocker.FAILED: "The run's status says what stands in the way. Run {diagnose} for the next step.",
     NoSpaceBlocker.DRY_RUN: "A dry run changes nothing. Run {diagnose} for the next step.",
     NoSpaceBlocker.UNKNOWN_QUOTA: _AGAIN,
-    NoSpaceBlocker.TOO_MUCH_DATA: "Defragmenting cannot free enough. Run {diagnose}: it says whether to drop history, "
-    "delete data or raise the quota.",
-    NoSpaceBlocker.NOT_DEFRAGMENTED: "Its free pages would be enough. Create an EtcdDefrag with rule.all set to true.",
+    NoSpaceBlocker.TOO_MUCH_DATA: (
+        "Defragmenting cannot free enough. Run {diagnose}: it says whether to drop history, "
+        "delete data or raise the quota."
+    ),
+    NoSpaceBlocker.NOT_DEFRAGMENTED: (
+        "Its free pages would be enough. Create an EtcdDefrag with rule.all set to true."
+    ),
     NoSpaceBlocker.LEARNER: "etcd does not defragment a learner. Stop it, run "
     f"`{offline_commands.DEFRAGMENT}` as root on its host, and start it. {_AGAIN}",
     NoSpaceBlocker.NOT_DISARMED: "The files are small enough. Create a new EtcdDefrag, which tries again.",

@@ -1,7 +1,8 @@
 """Decides whether the NOSPACE alarm may be disarmed, and disarms it at the end of a run.
 
 If it is disarmed too early, the next write raises it again. So each member must report a file well below its
-quota. CORRUPT is never disarmed. `RunSteps` calls `disarm_nospace_if_safe`, and a dry run asks `why_nospace_must_stay`.
+quota. CORRUPT is never disarmed. `RunSteps` calls `disarm_nospace_if_safe`, and a dry run asks
+`why_nospace_must_stay`.
 
 A member is *left out* if it is down and the run has gone on without it. It is *cut off* if it runs after all,
 out of this client's reach, and its full file raises the alarm again.
@@ -11,8 +12,9 @@ that come and go. A *hold* is when quota protection leaves etcd full on purpose,
 exhaust a member's disk or memory. Once etcd accepts writes, `end_hold` clears the record of a hold, except in
 an automatic rescue.
 
-The run's `lock` also leads to its other parts: `deps` has the request and the clock, `cluster_view` the connection, and
-`record_writer` the progress. `record_writer.nospace_left_armed` says why NOSPACE is left armed, for the advice to a person.
+The run's `lock` also leads to its other parts: `deps` has the request and the clock, `cluster_view`
+the connection, and `record_writer` the progress. `record_writer.nospace_left_armed` says why NOSPACE is left
+armed, for the advice to a person.
 """
 
 from __future__ import annotations
@@ -78,7 +80,8 @@ def _obstacles(
     full_size: int,
     share: Fraction,
 ) -> Iterator[_Obstacle]:
-    """Yield each reason why NOSPACE must stay armed. `why_nospace_must_stay` explains the rules and the parameters.
+    """Yield each reason why NOSPACE must stay armed.
+    `why_nospace_must_stay` explains the rules and the parameters.
 
     `share` is how much of its quota a file may take.
     """
@@ -115,8 +118,8 @@ def _obstacles(
 async def disarm_nospace_if_safe(lock: RunLock) -> bool:
     """Disarm NOSPACE if that is safe, and return whether it stays armed.
 
-    The reason goes into the record's notes and `nospace_left_armed`. If the alarms cannot be read at all, this adds a
-    note and returns False.
+    The reason goes into the record's notes and `nospace_left_armed`. If the alarms cannot be read at
+    all, this adds a note and returns False.
     """
     lock.record_writer.nospace_left_armed = None
     try:
@@ -205,8 +208,8 @@ async def _find_cut_off(
 async def _settle(lock: RunLock) -> bool:
     """Disarm NOSPACE unless something forbids it. Return whether it is, or may be, still armed.
 
-    Three things forbid it, and are tried in this order: an obstacle (see `why_nospace_must_stay`), a hold, and members whose
-    data differs. After the disarming, the alarms are read again.
+    Three things forbid it, and are tried in this order: an obstacle (see `why_nospace_must_stay`), a hold, and
+    members whose data differs. After the disarming, the alarms are read again.
     """
     view = lock.cluster_view
     await view.reconnect_or_keep_connection()

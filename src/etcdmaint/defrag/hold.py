@@ -5,9 +5,9 @@ too large for its disk or memory. A run would undo that: a defragmented member l
 refuses, and a disarmed alarm lets the writer go on. A full etcd takes no put, so a hold is recorded by deleting
 most *tickets*, the keys that replace the lock under NOSPACE (`defrag/locking/tickets.py`).
 
-`tickets.hold_is_recorded` says that a hold is recorded, and `tickets.some_are_spent` that some were used since the
-last refill. A *fill* is all that clients can write until NOSPACE. An *overload* says which member lacks the
-disk or memory for it, and `ANY_OVERLOAD` stands for one that another process has found.
+`tickets.hold_is_recorded` says that a hold is recorded, and `tickets.some_are_spent` that some were
+used since the last refill. A *fill* is all that clients can write until NOSPACE. An *overload* says which
+member lacks the disk or memory for it, and `ANY_OVERLOAD` stands for one that another process has found.
 
 A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """

@@ -80,7 +80,8 @@ class MemberPresence:
     def is_harmed_by_turn(self, member_id: int) -> bool:
         """Return whether defragmenting restarts this member: a time limit explains it, or it happened twice."""
         restart = self.restarts.get(member_id)
-        # A restart is `restart_is_unexplained` if no time limit was near, so that it may have had another cause.
+        # A restart is `restart_is_unexplained` if no time limit was near, so that it may have had
+        # another cause.
         return restart is not None and (
             restart.restart_is_repeated or not restart.restart_is_unexplained
         )

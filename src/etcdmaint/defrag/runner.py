@@ -69,9 +69,10 @@ class Runner:
     """Carries out one defragmentation run. Call `run` only once.
 
     It builds the parts that the steps share. `_record` has the progress in memory (`state`) and as last saved
-    (`saved_state`), and is `needs_save` while a write is owed. `_view` has the connection, and the seconds `seconds_until_deadline`
-    until the deadline. `Admission` queues the run and takes `_lock`, and its `before_wait` may give that lock
-    back. A rescue passes `tickets`, the lock of a full etcd, to keep them across its runs.
+    (`saved_state`), and is `needs_save` while a write is owed. `_view` has the connection, and the seconds
+    `seconds_until_deadline` until the deadline. `Admission` queues the run and takes `_lock`, and its
+    `before_wait` may give that lock back. A rescue passes `tickets`, the lock of a full etcd, to keep them
+    across its runs.
     """
 
     def __init__(
@@ -153,7 +154,8 @@ class Runner:
     async def _wait_or_give_up(
         self, steps: RunSteps, admission: Admission, error: EtcdmaintError, waited: float
     ) -> None:
-        """Handle the `error` of a step, after `waited` seconds without progress: sleep, or set `steps.abort_error`.
+        """Handle the `error` of a step, after `waited` seconds without progress: sleep, or set
+        `steps.abort_error`.
 
         Raises StopRequested, or `error` itself, if the run must be left without a terminal phase.
         """
@@ -185,8 +187,8 @@ class Runner:
         state = self._record.state
         request = self._deps.request
         timing = self._deps.timing
-        # `wait_limit_seconds` limits each wait of a command or a rescue. An EtcdDefrag has none, and also waits out a
-        # failed login, because its Secret may be corrected meanwhile.
+        # `wait_limit_seconds` limits each wait of a command or a rescue. An EtcdDefrag has none, and
+        # also waits out a failed login, because its Secret may be corrected meanwhile.
         has_wait_limit = request.wait_limit_seconds is not None
         login_failed = isinstance(error, AuthenticationFailed | AuthenticationRequired)
         not_found = (

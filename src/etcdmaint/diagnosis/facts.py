@@ -1,8 +1,9 @@
-"""Defines the data of a diagnosis: the `DiagnosisFacts` that it starts from, and the findings that it ends with.
+"""Defines the data of a diagnosis: the `DiagnosisFacts` that it starts from, and the findings that it
+ends with.
 
-An examination fills the `DiagnosisFacts`. `conclusions.py` derives each `Finding` from them, with a `FindingLevel`, the
-`ObjectGroup` for its cause, and the advised `AdviceStep`s. A field that is marked `"shown": False` is left out of the
-JSON output.
+An examination fills the `DiagnosisFacts`. `conclusions.py` derives each `Finding` from them, with a
+`FindingLevel`, the `ObjectGroup` for its cause, and the advised `AdviceStep`s. A field that is marked `"shown":
+False` is left out of the JSON output.
 
 *Live* data are the current values, and *old* revisions (the *history*) are what a compaction drops. A *rescue*
 compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* is etcdmaint's service that compacts
@@ -225,7 +226,8 @@ class DiagnosisFacts:
     - `largest_groups`: the largest groups of live data.
     - `most_history_groups`: the groups with the most bytes of old revisions.
     - `writers`: the groups with the most writes in the last seconds, of all `writes_per_second`.
-    - `seconds_until_full`: the time until the quota is reached. `forecast_basis` says in words what that rests on.
+    - `seconds_until_full`: the time until the quota is reached.
+      `forecast_basis` says in words what that rests on.
     - `revisions_if_never_compacted`: the number of revisions, if none was ever dropped; else 0.
     - `flags`: the flags that lead a command to this etcd.
     - `storage_prefix`: where Kubernetes' keys are; "" if a command needs no flag for that.
@@ -369,7 +371,9 @@ class DiagnosisFacts:
     api_servers_down: bool = False
     """Whether etcd shows that the API servers have stopped renewing their Leases."""
     deletable_in_etcd: Mapping[str, str] = field(default_factory=dict)
-    """The resources of `largest_groups` that may be deleted past the API server, each with its storage prefix."""
+    """The resources of `largest_groups` that may be deleted past the API server, each with its
+    storage prefix.
+    """
     round_trip: float = 0.0
     """The seconds from here to the member that was read, and back."""
     installer: EtcdInstaller | None = None
@@ -390,7 +394,9 @@ class DiagnosisFacts:
     `most_written_groups` is then empty, since the writers that were seen are not the cause.
     """
     live_sample: LiveSample | None = field(default=None, compare=False, repr=False)
-    """The sample behind `live_bytes`. The checks of the advised commands use it: another would hold up writes."""
+    """The sample behind `live_bytes`. The checks of the advised commands use it: another would hold up
+    writes.
+    """
     cluster_id: int = 0
     """The ID of a running etcd's cluster; 0 for a file."""
     history_omits_deleted_keys: bool = False

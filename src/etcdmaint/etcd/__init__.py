@@ -1,7 +1,8 @@
 """An etcd v3 client for maintenance: asyncio over grpcio, one channel to one member.
 
 It knows nothing of Kubernetes, nor of what its callers do with etcd. Begin with `client.py` (one member) and
-`cluster.py` (all of them, and `ask_any_voter` for a question that any voter can answer). Import from the modules.
+`cluster.py` (all of them, and `ask_any_voter` for a question that any voter can answer).
+Import from the modules.
 Others are `endpoint.py` (addresses), `transport/access.py` (TLS, login), `types.py` (what etcd answers),
 `ranges.py` (everything in a range) and `metrics.py` (a member's own /metrics)::
 

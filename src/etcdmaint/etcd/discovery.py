@@ -46,7 +46,8 @@ async def first_answer(
 ) -> tuple[MemberClient, T]:
     """Ask all clients at once, and return the first that answers, with its answer.
 
-    Each error is appended to `faults`. One of `DEFINITIVE_ERRORS` is raised at once, and the last error if all fail.
+    Each error is appended to `faults`. One of `DEFINITIVE_ERRORS` is raised at once, and the last
+    error if all fail.
     """
 
     async def ask(client: MemberClient) -> tuple[MemberClient, T] | EtcdError:

@@ -1,7 +1,7 @@
 """Measures the round trip to a member, and sends as many requests at once as that distance needs.
 
-From afar, a long series of requests mostly waits for the network. So a `RequestPipeline` keeps several open, but only as
-many as fill the round trip. For a nearby member, that is one.
+From afar, a long series of requests mostly waits for the network. So a `RequestPipeline` keeps several open,
+but only as many as fill the round trip. For a nearby member, that is one.
 """
 
 from __future__ import annotations

@@ -32,8 +32,9 @@ _ENTRY_BYTES = 256
 class RaftLog:
     """A member's log at one reading.
 
-    The member has `bytes_since_start` so much since its start. About `bytes_since_snapshot` bytes follow its last snapshot, and
-    `max_bytes_since_snapshot` so many. From 3.6 on, that bound holds for a --snapshot-count of up to 10,000.
+    The member has `bytes_since_start` so much since its start. About `bytes_since_snapshot` bytes follow its
+    last snapshot, and `max_bytes_since_snapshot` so many.
+    From 3.6 on, that bound holds for a --snapshot-count of up to 10,000.
     """
 
     bytes_since_start: int = 0
@@ -48,10 +49,11 @@ class RaftLog:
 
 @dataclass(frozen=True, slots=True)
 class RaftLogCounters:
-    """The counters of one scrape: bytes `wal_bytes`, `snapshots` and `puts` since the process `process_start_unix_time`.
+    """The counters of one scrape: bytes `wal_bytes`, `snapshots` and `puts` since the process
+    `process_start_unix_time`.
 
-    `applied_index` is the last applied entry. `put_bytes` is the bytes of the puts. It is set only before 3.6, where
-    `wal_bytes` counts some bytes twice.
+    `applied_index` is the last applied entry. `put_bytes` is the bytes of the puts. It is set only
+    before 3.6, where `wal_bytes` counts some bytes twice.
     """
 
     wal_bytes: int = 0

@@ -85,20 +85,30 @@ def _about_addresses(remedy: str) -> dict[UnreachableReason, str]:
         UnreachableReason.CONNECT_TIMEOUT: f"Check the member's host and the firewall. {if_it_runs}",
         UnreachableReason.NOT_ETCD: f"Another program answers at this address: {remedy}",
         UnreachableReason.OTHER_MEMBER: f"Another member answers at this address: {remedy}",
-        UnreachableReason.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
-        f"restored or started anew on its own. Otherwise {remedy}",
+        UnreachableReason.OTHER_CLUSTER: (
+            "Another cluster answers at this address. Check whether the member was "
+            f"restored or started anew on its own. Otherwise {remedy}"
+        ),
     }
 
 
 def _about_certificates(source: str) -> dict[UnreachableReason, str]:
     return {
-        UnreachableReason.CERTIFICATE_UNTRUSTED: f"Check that the CA {source} has signed the member's certificate.",
-        UnreachableReason.CLIENT_CERTIFICATE: f"Check that there is a client certificate {source}, that it has not "
-        "expired, and that the member's --trusted-ca-file accepts it.",
-        UnreachableReason.TLS_REQUIRED: f"The member requires TLS. It needs https:// addresses, and a CA {source}.",
+        UnreachableReason.CERTIFICATE_UNTRUSTED: (
+            f"Check that the CA {source} has signed the member's certificate."
+        ),
+        UnreachableReason.CLIENT_CERTIFICATE: (
+            f"Check that there is a client certificate {source}, that it has not "
+            "expired, and that the member's --trusted-ca-file accepts it."
+        ),
+        UnreachableReason.TLS_REQUIRED: (
+            f"The member requires TLS. It needs https:// addresses, and a CA {source}."
+        ),
         UnreachableReason.TLS_NOT_SERVED: "Use an address at which the member serves TLS.",
-        UnreachableReason.TLS_FAILED: f"Check the CA and the client certificate {source}. The member's log names "
-        "what it refused.",
+        UnreachableReason.TLS_FAILED: (
+            f"Check the CA and the client certificate {source}. The member's log names "
+            "what it refused."
+        ),
     }
 
 
@@ -115,7 +125,9 @@ _ADVICE = {
     "--endpoints.",
     UnreachableReason.CERTIFICATE_EXPIRED: "Renew the member's server certificate, or its CA if that has "
     "expired.",
-    UnreachableReason.CERTIFICATE_NOT_YET_VALID: "Check the clocks of this host and of the certificate's issuer.",
+    UnreachableReason.CERTIFICATE_NOT_YET_VALID: (
+        "Check the clocks of this host and of the certificate's issuer."
+    ),
     UnreachableReason.CERTIFICATE_NAME: "Use an address that the member's certificate names: list every "
     "member that way in --endpoints. Or issue a certificate for this address.",
     UnreachableReason.CERTIFICATE_UNTRUSTED: "Add the CA that signed the member's certificate to --cacert.",
@@ -137,14 +149,20 @@ _ADVICE_BY_SOURCE_FLAG = {
     "--connection": {
         **_about_addresses("check the EtcdConnection's spec.endpoints, or use --etcd-address-map."),
         **_about_certificates("in the EtcdConnection's spec.tls"),
-        UnreachableReason.BAD_ADDRESS: "Correct the member's --advertise-client-urls, or list its address in the "
-        "EtcdConnection's spec.endpoints.",
+        UnreachableReason.BAD_ADDRESS: (
+            "Correct the member's --advertise-client-urls, or list its address in the "
+            "EtcdConnection's spec.endpoints."
+        ),
         UnreachableReason.CERTIFICATE_NAME: "Set the EtcdConnection's spec.tls.serverName to a name that the "
         "member's certificate has. Or issue a certificate for this address.",
-        UnreachableReason.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
-        "the EtcdConnection's spec.tls.",
-        UnreachableReason.AUTH: "Check the Secret in the EtcdConnection's spec.auth. It needs the present password "
-        "of a user with the role root.",
+        UnreachableReason.TLS_NOT_SERVED: (
+            "Use an address at which the member serves TLS, or use http:// without "
+            "the EtcdConnection's spec.tls."
+        ),
+        UnreachableReason.AUTH: (
+            "Check the Secret in the EtcdConnection's spec.auth. It needs the present password "
+            "of a user with the role root."
+        ),
     },
     "--statefulset": {
         **_about_addresses("check on which address and port etcd listens in its Pod."),

@@ -60,9 +60,9 @@ class DialSettings(NamedTuple):
 class Target:
     """The addresses and credentials of one etcd cluster, and the facts about it that etcd does not report.
 
-    `seeds` are the endpoints to dial first. `desired_members` lists the members that should exist. If it is None,
-    nothing manages the members, and etcd's own list counts. `pause_message` is a sentence that says who paused the
-    cluster, or None.
+    `seeds` are the endpoints to dial first. `desired_members` lists the members that should exist. If
+    it is None, nothing manages the members, and etcd's own list counts. `pause_message` is a sentence that says
+    who paused the cluster, or None.
 
     `member_names` gives the names that people know the members by, by member ID. Other members go by etcd's
     name for them. `kubernetes_prefix` is the prefix of a Kubernetes API server's keys. `max_turn` limits the

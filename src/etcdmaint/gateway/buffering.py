@@ -1,8 +1,8 @@
 """Collects whole gRPC messages from a stream for `relay`, and limits the memory that they take.
 
 A message that does not fit into its stream's flow-control window needs a *reservation* from the connection's
-`BufferBudget`. Only then may the peer send the rest. So a connection holds what fits into the windows of its streams,
-4 MiB of reservations, and one that is larger still.
+`BufferBudget`. Only then may the peer send the rest. So a connection holds what fits into the windows
+of its streams, 4 MiB of reservations, and one that is larger still.
 
 A message that has not moved for a second is *stalled*, and stops counting. Otherwise one unread stream would
 block all others. That stream's window stays closed, so it holds two messages at most.
@@ -44,9 +44,9 @@ class BufferBudget:
 
     Without a `loop`, no message ever counts as stalled.
 
-    A reservation first waits. Once it is granted (`is_granted`), it counts as *small* (up to `MAX_RESERVED_BYTES`) or as the one
-    *large* one. If it stalls, it keeps its grant, but no longer blocks those that wait. `release` ends it in
-    any of these states.
+    A reservation first waits. Once it is granted (`is_granted`), it counts as *small* (up to
+    `MAX_RESERVED_BYTES`) or as the one *large* one. If it stalls, it keeps its grant, but no longer blocks
+    those that wait. `release` ends it in any of these states.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
@@ -130,8 +130,8 @@ class MessageReader:
 
     They are forwarded on the stream `onward`, whose progress shows that they are not stalled.
 
-    Call `add` for received data, `on_message_forwarded` once for each message that was sent on, and `close` at the end. A
-    message begins with `GRPC_PREFIX_BYTES` bytes: a flag, and four for its length.
+    Call `add` for received data, `on_message_forwarded` once for each message that was sent on, and `close` at
+    the end. A message begins with `GRPC_PREFIX_BYTES` bytes: a flag, and four for its length.
     """
 
     __slots__ = (

@@ -36,7 +36,8 @@ _VALUE: Final = 5
 # The first pass lets other calls go first after so many values, or so many bytes of them.
 _PAUSE_VALUES: Final = 64
 _PAUSE_BYTES: Final = 1 << 18
-# An edit has five positions in the message, `tag_offset`, `start`, `stop`, `key_start` and `key_stop`, and a new head.
+# An edit has five positions in the message, `tag_offset`, `start`, `stop`, `key_start` and `key_stop`,
+# and a new head.
 # The head replaces message[at:start]. If message[start:stop] is not empty, it is a frame, and is inflated.
 _EDIT: Final = struct.Struct("5q16p")
 
@@ -53,8 +54,8 @@ class MessageRewriter:
     FrameError for a frame that may be healthy and cannot be read.
 
     The first pass is `scan`, or `scan_field` and `omit` for single fields. The second is `copy_until`. The
-    passes may alternate, to send a long message in parts. Of a field's `FieldSpan`, message[at:start] is the *head*
-    (tag and length), and message[start:stop] the content.
+    passes may alternate, to send a long message in parts. Of a field's `FieldSpan`, message[at:start]
+    is the *head* (tag and length), and message[start:stop] the content.
     """
 
     __slots__ = ("_copied", "_edits", "_message", "_next_edit", "_paused_at", "_read", "_values")
@@ -148,8 +149,8 @@ class MessageRewriter:
                         self._read(frame, bytes(message[key_start:key_stop]))
                     continue
                 except FrameError:
-                    # The frame may be healthy, but cannot be read. `decompress` meets the same error, counts it, and
-                    # raises it with the key.
+                    # The frame may be healthy, but cannot be read. `decompress` meets the same error,
+                    # counts it, and raises it with the key.
                     size = len(self._read(frame, bytes(message[key_start:key_stop])))
                 head = field_head(_VALUE, size)
                 self._edits += _EDIT.pack(at, start, stop, key_start, key_stop, head)

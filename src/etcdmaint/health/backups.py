@@ -38,9 +38,10 @@ class BackupState(Enum):
 def backup_state(metrics: MemberMetrics | None, *, after_commit: bool = False) -> BackupState:
     """Return whether a member's /metrics show a backup.
 
-    Some releases do not count every call (`undercounts_grpc_calls`), but still show the reads that were open at the last
-    commit. If that was only etcd's own read, no backup ran then. A backup begins after a commit of its own, so
-    an older commit proves nothing. `after_commit` says that the member has just committed to its file.
+    Some releases do not count every call (`undercounts_grpc_calls`), but still show the reads that were open at
+    the last commit. If that was only etcd's own read, no backup ran then. A backup begins after a
+    commit of its own, so an older commit proves nothing.
+    `after_commit` says that the member has just committed to its file.
     """
     if metrics is None:
         return BackupState.UNKNOWN

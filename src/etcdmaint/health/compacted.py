@@ -62,7 +62,9 @@ class CompactionEvidence:
     saw_compaction: bool = False
     """Whether a compaction was noticed at that time. Otherwise it was the first poll."""
     overdue_seconds: float = 0.0
-    """Seconds for which `oldest_readable_revision` has stayed readable with many revisions after it; 0 below STALLED_SECONDS."""
+    """Seconds for which `oldest_readable_revision` has stayed readable with many revisions after it; 0 below
+    STALLED_SECONDS.
+    """
 
 
 def compacted_revision_in(scrapes: Iterable[MemberMetrics | None]) -> int | None:

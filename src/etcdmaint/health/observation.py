@@ -1,8 +1,8 @@
 """The health check that decides whether a member may be defragmented now.
 
-`observe` asks the members, and `require_healthy` decides without any request. It goes by what etcd itself says, not by
-Kubernetes objects: under NOSPACE every Pod of an etcd is NotReady, so a check of readiness would refuse exactly
-the clusters that need help.
+`observe` asks the members, and `require_healthy` decides without any request. It goes by what etcd
+itself says, not by Kubernetes objects: under NOSPACE every Pod of an etcd is NotReady, so a check of readiness
+would refuse exactly the clusters that need help.
 
 NOSPACE is the alarm with which a full etcd refuses writes. A *run* is one pass of defragmentation over the
 members, and a member's *backend* is its database file.
@@ -44,7 +44,8 @@ class ClusterStatus:
 
     `committed_index` was sampled before the statuses, so that comparing with it errs on the safe side: it
     is the highest that any member knew to be committed, which is the leader's where there is one.
-    `backend_read_errors` has, for each member whose /metrics cannot be read, the error of a backend read, if it failed.
+    `backend_read_errors` has, for each member whose /metrics cannot be read, the error of a backend
+    read, if it failed.
     `down` are members that do not answer and that a person accepts as down: they are not in `members`.
     """
 
@@ -263,7 +264,8 @@ def _agreement(observation: ClusterStatus, desired: Collection[DesiredMember] | 
 
 def leadership_objections(observation: ClusterStatus) -> Objections:
     """Yield objections if the voters have no quorum, or do not agree on one leader and term."""
-    # `require_healthy` gets here only if all of `observation.voters` have answered. Those accepted as down are not among them.
+    # `require_healthy` gets here only if all of `observation.voters` have answered.
+    # Those accepted as down are not among them.
     answering = len(observation.voters)
     voters = answering + sum(not member.is_learner for member in observation.down)
     if 2 * answering <= voters:

@@ -38,9 +38,10 @@ class Scrape:
 class Survey:
     """What is known of a cluster at about one instant.
 
-    `read_error`: why no linearizable read was answered. What is recent lies between the `earlier_scrape` scrape and
-    the `latest_scrape`. `quota_bytes` is for members that do not report theirs. `compacted_revision` is None where
-    only the metrics can show it. `reads` are by member ID. `cache` compares etcd with an API server's cache.
+    `read_error`: why no linearizable read was answered. What is recent lies between the
+    `earlier_scrape` scrape and the `latest_scrape`. `quota_bytes` is for members that do not report theirs.
+    `compacted_revision` is None where only the metrics can show it. `reads` are by member ID.
+    `cache` compares etcd with an API server's cache.
     """
 
     cluster_id: int

@@ -26,8 +26,8 @@ _QUEUED = 3
 class TimedReads:
     """The timings of one member, in seconds.
 
-    `seconds` has each linearizable read. `round_trip` is the quickest answer of any kind. `median_round_trip` is the
-    median of the answers that need neither raft nor the database.
+    `seconds` has each linearizable read. `round_trip` is the quickest answer of any kind.
+    `median_round_trip` is the median of the answers that need neither raft nor the database.
     """
 
     seconds: tuple[float, ...]
@@ -38,7 +38,8 @@ class TimedReads:
     def network_seconds(self) -> float:
         """The seconds of a usual answer that are due to the network.
 
-        That is `median_round_trip`, since a long link has queues. But it is at most three times the quickest answer:
+        That is `median_round_trip`, since a long link has queues.
+        But it is at most three times the quickest answer:
         on a short link, a late answer is due to the member.
         """
         return max(self.round_trip, min(self.median_round_trip, _QUEUED * self.round_trip))

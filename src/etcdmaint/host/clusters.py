@@ -3,9 +3,9 @@
 The *main* cluster is the one in the API server's --etcd-servers. Other clusters store single resources, such as
 Events, by --etcd-servers-overrides. `known_places` is the caller.
 
-A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host. `ProgramSettings` are the
-flags of one program; a `member` without flags means that this host runs none. `member.serves(urls)` says that
-one of those addresses leads to it.
+A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host.
+`ProgramSettings` are the flags of one program; a `member` without flags means that this host runs none.
+`member.serves(urls)` says that one of those addresses leads to it.
 """
 
 from __future__ import annotations

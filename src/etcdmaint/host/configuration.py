@@ -3,9 +3,9 @@
 A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host. A *gateway* is a proxy
 between an API server and etcd that compresses and decompresses values.
 
-Each source becomes `ProgramSettings`: the flags of one program. They are `has_all_flags` if an absent flag is known to be
-unset. The *server* is the process of k3s or RKE2, and `_server` its merged config.yaml; empty with other
-installers.
+Each source becomes `ProgramSettings`: the flags of one program. They are `has_all_flags` if an absent flag is
+known to be unset. The *server* is the process of k3s or RKE2, and `_server` its merged config.yaml;
+empty with other installers.
 """
 
 from __future__ import annotations

@@ -111,8 +111,11 @@ def _with_settings(
         reload = "" if service.is_openrc else "systemctl daemon-reload && "
         return replace(
             installer,
-            quota=f"change {_QUOTA} to {QUOTA_PLACEHOLDER} in {overriding[-1]}, which overrides etcd-arg in config.yaml. "
-            "If an install script writes that file, change its arguments too, or an upgrade undoes this",
+            quota=(
+                f"change {_QUOTA} to {QUOTA_PLACEHOLDER} in {overriding[-1]}, "
+                f"which overrides etcd-arg in config.yaml. "
+                "If an install script writes that file, change its arguments too, or an upgrade undoes this"
+            ),
             set_quota="",
             restart=f"{reload}{installer.restart}",
         )

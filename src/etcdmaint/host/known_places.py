@@ -35,7 +35,8 @@ class HostProfile:
 
     `datastore_dir` is a folder that has `etcd` in it where the installer runs etcd, and not another
     database. `server_name` replaces the address as the name that a member's certificate must have.
-    `cluster` is what the host's configuration says of its etcd, and `clusters_by_resource` of those for single resources.
+    `cluster` is what the host's configuration says of its etcd, and `clusters_by_resource` of those for single
+    resources.
     `problems` names the files that could not be used. `denied`: this process may not read one of them.
     """
 

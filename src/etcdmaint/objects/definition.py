@@ -4,8 +4,8 @@ The API server removes the fields that a version's schema does not have. It does
 or writes an object. Source: pruning and defaulting in k8s.io/apiextensions-apiserver/pkg/apiserver/schema.
 
 That removal is *pruning*. A schema with `_PRESERVE` keeps fields that it does not declare. One with `_EMBEDDED`
-describes a whole object, and keeps its apiVersion, kind and metadata. `mapping_at` returns the mapping at a path, or
-an empty one.
+describes a whole object, and keeps its apiVersion, kind and metadata. `mapping_at` returns the mapping
+at a path, or an empty one.
 """
 
 from __future__ import annotations
@@ -34,9 +34,10 @@ _TYPES: Final[dict[str, tuple[type, ...]]] = {
 class CrdVersions:
     """The versions of a custom resource.
 
-    `storage_version` is the version in which objects are written. `stored_versions` are the versions that etcd may still hold.
-    `converts_by_webhook` is false if a conversion changes only apiVersion. `spec_was_edited` says that the spec has changed since
-    the CRD was created.
+    `storage_version` is the version in which objects are written.
+    `stored_versions` are the versions that etcd may still hold.
+    `converts_by_webhook` is false if a conversion changes only apiVersion. `spec_was_edited` says that the spec
+    has changed since the CRD was created.
     """
 
     storage_version: str

@@ -48,7 +48,9 @@ BUFFERED: Final = Gauge(
 _COUNTERS: Final = {
     family: Counter(family.value, text, LABELS[family])
     for family, text in {
-        MetricFamily.OPERATIONS: "Values that were compressed or decompressed, or left as they were, by outcome.",
+        MetricFamily.OPERATIONS: (
+            "Values that were compressed or decompressed, or left as they were, by outcome."
+        ),
         MetricFamily.REWRITES_NEEDED: "Values read in another form than the policy asks for.",
         MetricFamily.UNSUPPORTED_ALGORITHM: "Values read that a newer release has written.",
         MetricFamily.FORMAT_ERRORS: "Values read that are damaged or malformed.",

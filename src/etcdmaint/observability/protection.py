@@ -6,8 +6,8 @@ object.
 *Quota protection* compacts early when history would fill etcd, and *rescues* an etcd that is full anyway. It is
 *on hold* when it lets etcd fill, to spare the raft log. An *incident* is an entry of `status.incidents`. A
 *flood* is new objects of one resource that take live data towards the quota. A *brake* denies new objects of
-one resource for a while. `Protector` carries out the protection, and its `ClusterSampler` has the latest measurements
-of the members.
+one resource for a while. `Protector` carries out the protection, and its `ClusterSampler` has the
+latest measurements of the members.
 """
 
 from __future__ import annotations

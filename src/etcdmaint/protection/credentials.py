@@ -47,8 +47,8 @@ class CredentialCheck:
     ) -> Condition | None:
         """Return why a new connection fails, or None.
 
-        `answering_member_ids` are the IDs of the members that answer. It connects only if its timeout fits into the
-        `spare_seconds` seconds, so that the next sample is not delayed.
+        `answering_member_ids` are the IDs of the members that answer. It connects only if its timeout
+        fits into the `spare_seconds` seconds, so that the next sample is not delayed.
         """
         access = target.access
         now = self._clock.monotonic()

@@ -54,7 +54,8 @@ _INTERVAL = 1.0
 _RETRY = 10.0
 # Seconds. A busy member misses a reading now and then, and that must not begin a hold.
 _READING_MAX_AGE = 600.0
-# Seconds for which a hold stays in force without a new `check_before_compaction`, as between two early compactions.
+# Seconds for which a hold stays in force without a new `check_before_compaction`, as between two early
+# compactions.
 _HOLD_MAX_AGE = 60.0
 # Seconds after which a hold for an unknown size is decided anew, although that size is still unknown.
 _UNSTORED_MAX_AGE = 30.0
@@ -68,9 +69,10 @@ class RaftLogGuard:
     The caller adds each sample to `writes`. It also sets `cause`, the largest recent writer, so that the hold's
     message can name it.
 
-    While etcd accepts writes, the caller repeats `end_outdated_hold`, and calls `check_before_compaction` before each early compaction. A
-    hold from `check_before_compaction` lapses after a minute unless it is confirmed. Under NOSPACE the caller repeats
-    `check_when_full`, whose hold lasts until `end_outdated_hold` runs again.
+    While etcd accepts writes, the caller repeats `end_outdated_hold`, and calls `check_before_compaction`
+    before each early compaction. A hold from `check_before_compaction` lapses after a minute unless it is
+    confirmed. Under NOSPACE the caller repeats `check_when_full`, whose hold lasts until `end_outdated_hold`
+    runs again.
     """
 
     def __init__(self, clock: Clock, sampler: ClusterSampler) -> None:
@@ -161,9 +163,10 @@ class RaftLogGuard:
         limit = HEADROOM_LIMIT * quota
         is_locked = tickets.held and not takes_over
         is_under_way = is_locked or has_defragmented_a_member(sizes, tickets)
-        # No hold begins while a rescue has the lock, or has defragmented some members (`has_defragmented_a_member`). etcd
-        # keeps a refused write out of its log only while the file is at the quota. A defragmented member is
-        # below it, so its log grows even under NOSPACE, and a hold would not protect it.
+        # No hold begins while a rescue has the lock, or has defragmented some members
+        # (`has_defragmented_a_member`). etcd keeps a refused write out of its log only while the file is at the
+        # quota. A defragmented member is below it, so its log grows even under NOSPACE, and a hold would not
+        # protect it.
         if is_under_way and not tickets.hold_is_recorded:
             self._hold = None
             self._is_left_full = False
@@ -213,7 +216,8 @@ class RaftLogGuard:
         # What was written after a reading is not in it, so it counts with the fill.
         fill = replace(fill, writes=fill.writes + int(unread))
         observation = replace(self._sampler.observation, metrics=readings)
-        # `without_disproved_settings` drops a stated volume size that is smaller than etcd's file, and so must be wrong.
+        # `without_disproved_settings` drops a stated volume size that is smaller than etcd's file, and so must
+        # be wrong.
         target = self._sampler.without_disproved_settings(target)
         self._fields = target.setting_names
         # The sampler keeps the /metrics that show a quota for longer than `readings` does.

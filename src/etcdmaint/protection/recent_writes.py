@@ -41,7 +41,9 @@ class _Mean:
 
 
 class RecentWrites:
-    """Follows the samples of one cluster. `has_seen_filling_writes` says whether they show the writes that fill it."""
+    """Follows the samples of one cluster. `has_seen_filling_writes` says whether they show the writes
+    that fill it.
+    """
 
     def __init__(self) -> None:
         self.has_seen_filling_writes = False
@@ -88,8 +90,8 @@ class RecentWrites:
         """Take a sample of a member, with its latest /metrics.
 
         Clients have stored `total_bytes` bytes since the first sample, and store `rate` bytes a second.
-        `is_extrapolated`: `total_bytes` has grown by an earlier rate. If the writes have stalled meanwhile, as in
-        an election, those bytes would make the few revisions look huge.
+        `is_extrapolated`: `total_bytes` has grown by an earlier rate. If the writes have stalled
+        meanwhile, as in an election, those bytes would make the few revisions look huge.
         """
         before, self._status = self._status, status
         written = total - self._written[-1][1] if self._written else 0.0
@@ -143,7 +145,9 @@ class RecentWrites:
 
 @dataclass(frozen=True, slots=True)
 class PastWrites:
-    """What the history shows: the bytes of a revision among the `latest_bytes_per_revision` changes, and how many are `uncompacted_revisions`."""
+    """What the history shows: the bytes of a revision among the `latest_bytes_per_revision` changes, and how
+    many are `uncompacted_revisions`.
+    """
 
     latest_bytes_per_revision: float | None = None
     uncompacted_revisions: int = 0

@@ -3,8 +3,8 @@
 Every member reports the alarms of all, and all grow alike. So most samples ask only the fullest member.
 A quota or volume size that the user has stated is ignored if the samples contradict it.
 
-`desired_members` has the members that the operator of the cluster expects, each perhaps with a stated quota. `voter_statuses`
-yields the voters that have answered.
+`desired_members` has the members that the operator of the cluster expects, each perhaps with a stated quota.
+`voter_statuses` yields the voters that have answered.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ _FULLER = 1.05
 class ClusterSampler:
     """Keeps the latest `sizes` of the members that answer, the `alarms`, and the whole `observation`.
 
-    `quota_contradiction` says why the stated quota cannot be right, or is "". `restore_count` counts how often etcd was
-    restored from a snapshot while it was sampled.
+    `quota_contradiction` says why the stated quota cannot be right, or is "". `restore_count` counts
+    how often etcd was restored from a snapshot while it was sampled.
     """
 
     def __init__(self, clock: Clock) -> None:

@@ -146,12 +146,14 @@ class NonDisposableObjects:
 
 @dataclass(slots=True)
 class SelectionCount:
-    """One scan of a selection's keys. Afterwards `to_delete` has the objects to delete, and `not_disposable` those that stay.
+    """One scan of a selection's keys. Afterwards `to_delete` has the objects to delete, and `not_disposable`
+    those that stay.
 
     Rows are stored only if `values_are_read`. For a deletion `in_etcd`, objects with finalizers are left out,
-    and counted in `with_finalizers`. `possibly_running_count` counts the objects to delete that may still be running.
-    `relatives` has been given the objects of other resources as of the revision `relatives_revision`, or none if that
-    is None.
+    and counted in `with_finalizers`. `possibly_running_count` counts the objects to delete that may
+    still be running.
+    `relatives` has been given the objects of other resources as of the revision `relatives_revision`,
+    or none if that is None.
     """
 
     matcher: Matcher
@@ -204,7 +206,10 @@ class SelectionCount:
         return matches
 
     async def _disposable(self, matches: list[PurgeMatch]) -> list[PurgeMatch]:
-        """Return the disposable matches, and add the others to `not_disposable`. Dependents are not checked yet."""
+        """Return the disposable matches, and add the others to `not_disposable`.
+
+        Dependents are not checked yet.
+        """
         objects = [(each.location, each.deletion_metadata) for each in matches]
         objections = await self.relatives.objections(objects, in_etcd=self.in_etcd)
         disposable = []
@@ -223,7 +228,8 @@ class SelectionCount:
         return disposable
 
     def _keep_what_others_need(self) -> None:
-        """Move from `to_delete` to `not_disposable` what a Helm release needs, and the objects whose dependents must stay.
+        """Move from `to_delete` to `not_disposable` what a Helm release needs, and the objects whose dependents
+        must stay.
 
         The deployed revision or a dependent can have a later key, so this has to wait for the end of the scan.
         """

@@ -106,8 +106,8 @@ class CustomResources:
             while unknown_owners:
                 namespace_and_owner = unknown_owners.pop()
                 may_exist, outline = await self.owner(*namespace_and_owner)
-                # `final_state` is the word with which an owner has finished, such as Failed, or "". One that cannot
-                # be read counts as running, unless it is known to be gone.
+                # `final_state` is the word with which an owner has finished, such as Failed, or "".
+                # One that cannot be read counts as running, unless it is known to be gone.
                 self._is_owner_running[namespace_and_owner] = (
                     not outline.final_state if outline else may_exist
                 )

@@ -1,4 +1,7 @@
-"""Reads from the record in one of Helm's Secrets what its labels do not show, for `deletion_metadata_of`. Pure."""
+"""Reads from the record in one of Helm's Secrets what its labels do not show, for `deletion_metadata_of`.
+
+Pure.
+"""
 
 from __future__ import annotations
 

@@ -15,9 +15,9 @@ from etcdmaint.storage.object_reader import ObjectReader
 class Matcher:
     """Selects objects by `filter`, and leaves out the finished ones that something running may need.
 
-    That applies to `--finished` without `--disposable`. `still_needed_count` counts those objects: their controller or one
-    of their dependents may still be running. The caller sets `owners_of_unfinished` to the namespaces and names
-    of the objects with such a dependent.
+    That applies to `--finished` without `--disposable`. `still_needed_count` counts those objects: their
+    controller or one of their dependents may still be running. The caller sets `owners_of_unfinished` to the
+    namespaces and names of the objects with such a dependent.
     """
 
     def __init__(

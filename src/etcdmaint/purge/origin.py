@@ -32,8 +32,8 @@ _NO_CREATORS: Final = ("ancient-changes", "before-first-apply", "workflow-contro
 class FieldManager(NamedTuple):
     """An entry of metadata.managedFields that is not for a subresource.
 
-    `uses_server_side_apply`: it has used server-side apply. `fields` is the JSON text of what it owns. `wrote_only_at_creation`: it has not
-    written since the object's creation.
+    `uses_server_side_apply`: it has used server-side apply. `fields` is the JSON text of what it owns.
+    `wrote_only_at_creation`: it has not written since the object's creation.
     """
 
     name: str

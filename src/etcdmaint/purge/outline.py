@@ -1,7 +1,8 @@
 """Reduces a stored object to its *outline*: the few facts that decide about its deletion.
 
-Those are its metadata, its writer, and whether it has finished. A purge and `diagnose` call `deletion_metadata_of`. That
-runs for millions of objects, so built-in kinds are parsed by a protobuf schema that has only these fields.
+Those are its metadata, its writer, and whether it has finished. A purge and `diagnose` call
+`deletion_metadata_of`. That runs for millions of objects, so built-in kinds are parsed by a protobuf schema
+that has only these fields.
 """
 
 from __future__ import annotations
@@ -88,8 +89,8 @@ def _built_in(group: str, kind: str) -> tuple[str, str] | None:
 class DeletionMetadata(NamedTuple):
     """What decides about an object's deletion.
 
-    `created_at` is a Unix time. `has_deletion_timestamp` means that it has a deletionTimestamp. `writer` is the client that
-    wrote it last, as `storage scan --by writer` names it.
+    `created_at` is a Unix time. `has_deletion_timestamp` means that it has a deletionTimestamp. `writer` is the
+    client that wrote it last, as `storage scan --by writer` names it.
     """
 
     uid: str

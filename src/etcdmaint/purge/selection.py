@@ -78,7 +78,10 @@ class Selection:
         return not self.fields or has_fields(plaintext or b"", self.fields)
 
     def selects(self, location: Location, deletion_metadata: DeletionMetadata | None) -> bool:
-        """Return whether an object meets all conditions but the `fields`. `deletion_metadata` is None if it is unread."""
+        """Return whether an object meets all conditions but the `fields`.
+
+        `deletion_metadata` is None if it is unread.
+        """
         # Another client of etcd can write a key with the wrong scope, or with "." or ".." as a name. A
         # deletion through the API would not reach that object, and might reach another.
         if (
@@ -187,8 +190,9 @@ class PurgeFilter:
     """Applies a selection to stored values, and counts those that it leaves out.
 
     `encrypted` and `damaged` count the objects that cannot be read, so that it is not known whether they are
-    selected. `count_by_unmet_flag` counts the other objects that are left out, by the first of the CONDITIONS that each
-    fails. Of those, `written_since` counts the ones that are old enough, but may have been written within
+    selected. `count_by_unmet_flag` counts the other objects that are left out, by the first of the
+    CONDITIONS that each fails. Of those, `written_since` counts the ones that are old enough, but may have been
+    written within
     --older-than. `on_read` is called with every object, selected or not.
     """
 

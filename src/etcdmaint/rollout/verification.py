@@ -3,9 +3,11 @@
 `storage verify-downgrade` reads etcd, asks the API servers, and calls this (KEP-6264, Downgrade).
 A compressed value is a *frame*, and begins with a zero byte once decrypted. Two things must be proven:
 
-- No frame is stored (`downgrade_findings`). Every value that the API server lists must have been read, at the same revision.
+- No frame is stored (`downgrade_findings`). Every value that the API server lists must have been read, at the
+  same revision.
   Counters prove nothing, and neither does a scan that found nothing.
-- No API server goes on writing frames (`why_servers_may_still_compress`). One of which that is not known is a reason to refuse.
+- No API server goes on writing frames (`why_servers_may_still_compress`).
+  One of which that is not known is a reason to refuse.
 """
 
 from __future__ import annotations
@@ -36,8 +38,8 @@ _INTERNAL_NAMES: Final = frozenset(resource for _, resource in INTERNAL_RESOURCE
 class ApiServerFacts:
     """One API server: its URL, its release (`v1.38.0`), and the hash of its policy file.
 
-    `policy_hash` is "" if it reports that it has none, and None if it does not report. `process_start_time` is equal for
-    two URLs at which one process answers, and "" if that is not known.
+    `policy_hash` is "" if it reports that it has none, and None if it does not report. `process_start_time` is
+    equal for two URLs at which one process answers, and "" if that is not known.
     """
 
     url: str

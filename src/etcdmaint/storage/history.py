@@ -1,10 +1,10 @@
 """Measures the old revisions, which no client sees and which are often most of an etcd.
 
-`read_history` counts them exactly in a file, and `estimate_history` estimates them in a running etcd. That reports no
-sizes of old revisions, and a watch would make it load them all at once. So it is read twice: at the oldest
-revision that is left, and at the newest. A key's `version` counts its writes, so it shows how many revisions
-lie between. Their sizes are taken as the mean of the two readings. Keys that were both created and deleted in
-between are not seen at all, and the result says so.
+`read_history` counts them exactly in a file, and `estimate_history` estimates them in a running etcd.
+That reports no sizes of old revisions, and a watch would make it load them all at once. So it is read twice: at
+the oldest revision that is left, and at the newest. A key's `version` counts its writes, so it shows
+how many revisions lie between. Their sizes are taken as the mean of the two readings. Keys that were both
+created and deleted in between are not seen at all, and the result says so.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ class RevisionHistory:
     """Old revisions by group: how many, and how many bytes of keys and values.
 
     `oldest` is the oldest revision that is left, and `newest` the one that it was compared with. `complete` is
-    false if `oldest` was compacted away meanwhile. `exact` says that each revision was read. `most_old_revisions` has the
-    keys with the most old revisions, each as (revisions, key, bytes).
+    false if `oldest` was compacted away meanwhile. `exact` says that each revision was read.
+    `most_old_revisions` has the keys with the most old revisions, each as (revisions, key, bytes).
     """
 
     oldest: int

@@ -70,8 +70,9 @@ class ScanProgress:
     """How far a scan has come through its `spans`.
 
     `revisions` has each revision that was read at, in order. With more than one, the result is no consistent
-    snapshot. `position` is the next key, and `keys` and `bytes` count what was read. `expected_keys` is the number
-    of keys at the start, or None if only reading shows it. `waiting_for` says for whom or what, while it waits.
+    snapshot. `position` is the next key, and `keys` and `bytes` count what was read. `expected_keys`
+    is the number of keys at the start, or None if only reading shows it.
+    `waiting_for` says for whom or what, while it waits.
     """
 
     spans: tuple[Span, ...] = (ALL_KEYS,)

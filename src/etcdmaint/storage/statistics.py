@@ -59,7 +59,8 @@ class KeyRecord(NamedTuple):
 
 @dataclass(slots=True)
 class ResourceStatistics:
-    """The counts of one resource (`deployments.apps`), or of other keys with one beginning (not `is_kubernetes_resource`).
+    """The counts of one resource (`deployments.apps`), or of other keys with one beginning (not
+    `is_kubernetes_resource`).
 
     - `writes`: how often its keys were written since they were created.
     - `near_limit`: the values above NEAR_LIMIT without compression.
@@ -111,7 +112,8 @@ class StorageStatistics:
 
     `rule_for` takes an API group and a resource, and returns its compression rule, or None.
     `keep` is how many values each of `damaged`, `newer` and `near_limit` remembers.
-    `top` is how many of the `largest` and of the `most_written`, which were written most often since their creation.
+    `top` is how many of the `largest` and of the `most_written`, which were written most often since
+    their creation.
     """
 
     def __init__(

@@ -2,9 +2,9 @@
 
 It judges a value by `examine`, as a scan does. Only keys and sizes are kept, in bounded memory.
 
-`examine` returns a value's `StorageForm`: its `content`, such as protobuf, a *frame* (a compressed value) or unknown
-bytes (OPAQUE), and the `provider` that has encrypted it, or "". `stale` says that it is not encrypted as the
-configuration would do it now.
+`examine` returns a value's `StorageForm`: its `content`, such as protobuf, a *frame* (a compressed
+value) or unknown bytes (OPAQUE), and the `provider` that has encrypted it, or "". `stale` says that it is not
+encrypted as the configuration would do it now.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatc
 def _expected_prefix(monkeypatch: pytest.MonkeyPatch) -> None:
     """These tests have no etcd in which a prefix could be detected."""
     monkeypatch.setattr(
-        "etcdmaint.cli.source.storage_prefix.detect_keyspace", lambda expected, *_: expected
+        "etcdmaint.cli.source.storage_prefix.keyspace_of_source", lambda expected, *_: expected
     )
 
 

@@ -52,7 +52,8 @@ def seen(
     pace = estimate_growth_rates(report, now, signs)
     full_in, full_by = time_left(report, pace, 5)
     found = diagnosed(
-        etcd, growth_rates=pace, seconds_until_full=full_in, forecast_basis=full_by, live_bytes=500 * MIB, history_bytes=old * MIB,
+        etcd, growth_rates=pace, seconds_until_full=full_in, forecast_basis=full_by, live_bytes=500 * MIB,
+        history_bytes=old * MIB,
         most_written_groups=(EVENTS,), writes_are_mostly_updates=True, is_kubernetes=kubernetes, **facts,
     )  # fmt: skip
     return found, full_in, " ".join(step.text for each in found.findings for step in each.steps)

@@ -32,10 +32,12 @@ UNCOMPACTED = [f"etcdmaint compact --interval=5s {FLAGS}", f"etcdmaint status {F
 CASES = {
     "nothing": (diagnosed(live_bytes=10 * MIB), FindingLevel.WORKS, "nothing is wrong", []),
     "nothing that could be seen": (
-        diagnosed(live_bytes=None), FindingLevel.WORKS, "nothing wrong was found, but what etcd holds could not be", [],
+        diagnosed(live_bytes=None), FindingLevel.WORKS,
+        "nothing wrong was found, but what etcd holds could not be", [],
     ),
     "a damaged file": (
-        diagnosed(live_bytes=MIB, file_fault="2 pages are damaged"), FindingLevel.DAMAGED, "2 pages are damaged.", [],
+        diagnosed(live_bytes=MIB, file_fault="2 pages are damaged"), FindingLevel.DAMAGED,
+        "2 pages are damaged.", [],
     ),
     "corrupt": (
         diagnosed(alarms=frozenset({AlarmKind.CORRUPT})), FindingLevel.DAMAGED, "do not hold the same", [],
@@ -70,7 +72,8 @@ CASES = {
         "answer: there is a majority. If m1 is down, losing one more member ends the majority.", [],
     ),
     "one of five down": (
-        diagnosed(*map(member, "abcd"), down("e"), live_bytes=MIB), FindingLevel.AT_RISK, "1 more member may fail", [],
+        diagnosed(*map(member, "abcd"), down("e"), live_bytes=MIB), FindingLevel.AT_RISK,
+        "1 more member may fail", [],
     ),
     "one down and the others nearly full": (
         diagnosed(
@@ -87,15 +90,18 @@ CASES = {
         "m1, m2 cannot be reached from here. 1 of 3 members answer", ["cp -a DIR/. COPY_DIR"],
     ),
     "a majority that cannot be reached from here": (
-        diagnosed(member(), down("m1"), down("m2"), quorum_read_succeeded=True, live_bytes=MIB), FindingLevel.AT_RISK,
+        diagnosed(member(), down("m1"), down("m2"), quorum_read_succeeded=True, live_bytes=MIB),
+        FindingLevel.AT_RISK,
         "m1, m2 cannot be reached from here. etcd has a majority", [f"etcdmaint status {FLAGS}"],
     ),
     "members that do not reach each other": (
-        diagnosed(member(), member("m1"), member("m2"), quorum_read_succeeded=False, live_bytes=MIB), FindingLevel.NO_MAJORITY,
+        diagnosed(member(), member("m1"), member("m2"), quorum_read_succeeded=False, live_bytes=MIB),
+        FindingLevel.NO_MAJORITY,
         "each member answers, but etcd as a whole does not", [f"etcdmaint status {FLAGS}"],
     ),
     "being defragmented": (
-        diagnosed(member(), replace(down("m1"), defragmenting=True), member("m2"), live_bytes=MIB), FindingLevel.BUSY,
+        diagnosed(member(), replace(down("m1"), defragmenting=True), member("m2"), live_bytes=MIB),
+        FindingLevel.BUSY,
         "m1 is being defragmented", [f"etcdmaint status {FLAGS}"],
     ),
     "no majority beside a defragmentation": (
@@ -103,18 +109,23 @@ CASES = {
         FindingLevel.NO_MAJORITY, "most members answer", [],
     ),
     "free pages in a release that defrag refuses": (
-        diagnosed(replace(member(size=567, in_use=117), version="3.5.5"), live_bytes=MIB), FindingLevel.WORKS, "free pages",
+        diagnosed(replace(member(size=567, in_use=117), version=(
+            "3.5.5"
+        )), live_bytes=MIB), FindingLevel.WORKS, "free pages",
         [f"etcdmaint defrag --allow-unsafe-version=3.5.5 {FLAGS}"],
     ),
     "a burst": (
-        diagnosed(seconds_until_full=250_000.0, forecast_basis="if as much is written", live_bytes=MIB), FindingLevel.BUSY, "full in", [],
+        diagnosed(seconds_until_full=250_000.0, forecast_basis="if as much is written", live_bytes=MIB),
+        FindingLevel.BUSY, "full in", [],
     ),
     "busy": (
-        diagnosed(writes_per_second=300.0, bytes_per_second=9e5, writers=(EVENTS,), live_bytes=MIB), FindingLevel.BUSY,
+        diagnosed(writes_per_second=300.0, bytes_per_second=9e5, writers=(EVENTS,), live_bytes=MIB),
+        FindingLevel.BUSY,
         "300 writes and 878.9Ki a second, nearly all of them by one writer", [f"etcdmaint top {FLAGS}"],
     ),
     "full soon": (
-        diagnosed(seconds_until_full=10_500.0, forecast_basis="as the operator has measured for hours", live_bytes=MIB),
+        diagnosed(seconds_until_full=10_500.0, forecast_basis="as the operator has measured for hours",
+        live_bytes=MIB),
         FindingLevel.AT_RISK, "etcd is full in about 3h, as the operator has measured", [],
     ),
     "never compacted": (

@@ -27,8 +27,8 @@ _IGNORE_HOOKS = ("kubectl", "kustomize-controller")
 class UninstallHook:
     """What the Job's own object says about it.
 
-    `is_created_by_argo` means that Argo CD has created the Job. `applied_as_manifest` means that a tool which ignores
-    hooks has created it.
+    `is_created_by_argo` means that Argo CD has created the Job. `applied_as_manifest` means that a
+    tool which ignores hooks has created it.
 
     Nothing here proves that Helm has created it. Helm keeps a release's state in Secrets, which this Job must
     not be able to read. Helm's field manager is the name of the program that embeds Helm, and Helm 4 applies

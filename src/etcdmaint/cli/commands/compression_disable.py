@@ -81,7 +81,8 @@ def disable(
                 selected = render_policy_file(spec).policy.rule_for(*resource).compresses
                 if not selected and await served_resource(plane.api, *resource) is None:
                     raise click.ClickException(
-                        f"the policy does not compress {resource_display_name(*resource)}, and the API server does not serve it"
+                        f"the policy does not compress {resource_display_name(*resource)}, "
+                        f"and the API server does not serve it"
                     )
                 spec["resources"] = entries_without(
                     spec["resources"], resource_display_name(*resource)

@@ -210,7 +210,8 @@ async def _conclude(
     checked = " by a gateway" if count.undecrypted_values else ""
     if count.undecrypted_values:
         console.print_line(
-            f"{count.undecrypted_values} encrypted values were not checked. They may be compressed if an API server ever "
+            f"{count.undecrypted_values} encrypted values were not checked. "
+            f"They may be compressed if an API server ever "
             "ran with --storage-compression-config. To check them, give the API server's --encryption-config."
         )
     if why_keep:

@@ -7,8 +7,8 @@ its progress.
 `compact_after` serves purges and rewrites, which have stopped their own writes. `StepsBeforeRound` serves
 `etcdmaint compact`, whose last step is a *round*: the election in which API servers decide who compacts.
 
-`TRANSIENT_ERRORS` are the errors that may go away by themselves, such as a timeout. `needs_no_steps` says that etcd has
-enough room to compact at once.
+`TRANSIENT_ERRORS` are the errors that may go away by themselves, such as a timeout. `needs_no_steps`
+says that etcd has enough room to compact at once.
 """
 
 from __future__ import annotations
@@ -393,8 +393,8 @@ class _Store:
 
     `revision` is the one to compact to. Its scans read at most `bytes_per_second`. `tell` prints its notes.
 
-    `SteppedCompaction` calls `usage` to measure, `read_neighbor_values` to learn which values a step would copy, and
-    `wait_for_snapshot` while a snapshot of etcd is read, such as for a backup.
+    `SteppedCompaction` calls `usage` to measure, `read_neighbor_values` to learn which values a step
+    would copy, and `wait_for_snapshot` while a snapshot of etcd is read, such as for a backup.
     """
 
     def __init__(

@@ -73,7 +73,9 @@ _ADVICE = {
     RunOutcome.UNSAFE: "upgrade etcd first; or save a snapshot, and accept the risk of losing data with "
     "--allow-unsafe-version VERSION",
     RunOutcome.HELD: f"--wait DURATION waits for the lock; {BREAK_LOCK}",
-    RunOutcome.ALARM_LEFT: "`etcdmaint rescue` also drops history, and `etcdmaint diagnose` says what fills etcd",
+    RunOutcome.ALARM_LEFT: (
+        "`etcdmaint rescue` also drops history, and `etcdmaint diagnose` says what fills etcd"
+    ),
     RunOutcome.STOPPED: "the members that were not defragmented are as they were",
 }
 _AFTER_WAITING = {
@@ -137,7 +139,8 @@ class DefragResult(CommandResult):
             members = sorted(state.rows, key=lambda row: row.name)
             columns = _DRY_COLUMNS if state.dry_run else _COLUMNS
             if sys.stdout.isatty() and not wide and _none_is_due(members):
-                # Leave out each member's message: `print_run_advice` compares the sizes with the rule, once for all.
+                # Leave out each member's message: `print_run_advice` compares the sizes with the rule,
+                # once for all.
                 members = [replace(row, message="") for row in members]
             print_table(
                 (*columns, "ID", "QUOTA") if wide else columns,

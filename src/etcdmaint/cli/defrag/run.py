@@ -53,7 +53,8 @@ class TerminalRun:
     def __init__(
         self, connection: ConnectionOptions, limits: dict[str, Any], *, quiet: bool = False
     ) -> None:
-        # With the default `SettingNames`, messages name the command's options, and not an EtcdConnection's fields.
+        # With the default `SettingNames`, messages name the command's options, and not an
+        # EtcdConnection's fields.
         self._target = replace(connection.target, setting_names=SettingNames()).with_flags(**limits)
         self._connection = connection
         self._quiet = quiet

@@ -88,7 +88,8 @@ async def _check_new_calls(connection: ConnectionOptions, facts: DiagnosisFacts)
 
     A check that times out, or that the Kubernetes API fails, adds a sentence to `facts.unknown` instead.
     """
-    # Voters do not answer (`unreachable_voters`), and there is no majority. The plan then begins with the only remedy.
+    # Voters do not answer (`unreachable_voters`), and there is no majority.
+    # The plan then begins with the only remedy.
     if facts.unreachable_voters and facts.quorum_read_succeeded is False:
         return facts
     calls = {

@@ -1,8 +1,8 @@
 """Decides when `diagnose` reads the database file of this host's member, and finds that file.
 
-An etcd that is down or keeps exiting cannot be measured, but its file can. `connection.host_profile` is the *host
-profile*: what an installer such as kubeadm or k3s has configured on this host. It gives the file's path and the
-quota.
+An etcd that is down or keeps exiting cannot be measured, but its file can. `connection.host_profile`
+is the *host profile*: what an installer such as kubeadm or k3s has configured on this host. It gives the file's
+path and the quota.
 """
 
 from __future__ import annotations
@@ -93,8 +93,8 @@ def does_not_stay_up(
     """Return whether the members are down so much that this host's file may show more than they did.
 
     `has_exited` says that one of them has exited during the diagnosis. In `facts`, `members_with_sizes` are the
-    members that have reported their sizes, `quorum_read_succeeded` says that a majority has answered a read, and `live_bytes` is
-    the size of the current keys and values, if they were counted.
+    members that have reported their sizes, `quorum_read_succeeded` says that a majority has answered a read,
+    and `live_bytes` is the size of the current keys and values, if they were counted.
     """
     # Only a host profile leads to the file.
     if connection.host_profile is None:

@@ -98,8 +98,8 @@ class CrashLoop:
         """
 
         async def is_worth_repeating(reason: str, began: float) -> bool:
-            # `would_harm_a_member`: a defragmentation has restarted a member or filled its disk, and another attempt would do
-            # so again.
+            # `would_harm_a_member`: a defragmentation has restarted a member or filled its disk, and another
+            # attempt would do so again.
             if rescue.would_harm_a_member or terminal.asked_to_stop.is_set():
                 return False
             has_waited = terminal.clock.monotonic() - began > self._cycle

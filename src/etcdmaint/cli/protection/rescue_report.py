@@ -2,8 +2,8 @@
 
 A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms the NOSPACE alarm.
 It may take several *runs* (`runs`), passes of defragmentation over the members. A run has a row for each
-member, and *notes*: sentences, each with a reason, by which `note_texts_for` finds them. A *brake* denies new objects of
-one resource for a time. *Headroom* is the quota's last tenth.
+member, and *notes*: sentences, each with a reason, by which `note_texts_for` finds them. A *brake* denies new
+objects of one resource for a time. *Headroom* is the quota's last tenth.
 """
 
 from __future__ import annotations
@@ -192,7 +192,10 @@ def refusal_result(
 
 
 def refused_for_room(refusal: RunOver, findings: RescuePreview, flags: str) -> RescueResult:
-    """Return the result of a rescue that a disk or the quota has no room for. `flags` are as for `refusal_result`."""
+    """Return the result of a rescue that a disk or the quota has no room for.
+
+    `flags` are as for `refusal_result`.
+    """
     advice = "nothing was touched"
     if refusal.reason == NoDiskSpace.reason:
         advice += "; run this again then; --volume-size overrides a stated or measured size"
@@ -427,12 +430,13 @@ def show_plan(
     `keep` is the wait before history is dropped, in seconds. NOSPACE is disarmed once every file is below this
     `share` of its quota.
     """
-    # `members_with_nospace` names the members with NOSPACE. Without any, only a rescue's last step is left: to announce the
-    # compaction to the other compactors.
+    # `members_with_nospace` names the members with NOSPACE. Without any, only a rescue's last step is left: to
+    # announce the compaction to the other compactors.
     if not (findings.members_with_nospace or without_alarm):
         print_line("NOSPACE is not armed: this etcd takes writes.")
         print_line(
-            f"History is dropped up to revision {findings.compacted_revision}, but the API servers were not told."
+            f"History is dropped up to revision {findings.compacted_revision}, "
+            f"but the API servers were not told."
         )
         print_line("An interrupted rescue leaves etcd like this, and so does `etcdctl compact`.")
         print_line("What will be done: tell the API servers. No data is changed.")

@@ -3,8 +3,8 @@
 The command calls `purge_by_api`. That proves that the API server uses this etcd, shows the objects, asks, and
 leaves the deletions to `purge.deletion.api_run`.
 
-To delete a Pod or an object with finalizers, the API server first writes it again. `objects.rewritten_count` counts
-those. *Dependents* are the objects that the selected ones own.
+To delete a Pod or an object with finalizers, the API server first writes it again.
+`objects.rewritten_count` counts those. *Dependents* are the objects that the selected ones own.
 """
 
 from __future__ import annotations

@@ -184,7 +184,8 @@ async def _describe(request: PurgeRequest, etcd: ClusterScan) -> None:
         names[_MAX_HOOKS_NAMED:] = [f"and {len(names) - _MAX_HOOKS_NAMED} more"]
     including = f", including {', '.join(names)}" if names else ""
     console.print_detail(f"Skipped: authorization, audit and admission{including}.")
-    # `are_in_another_etcd`: this etcd stores only some resources, and the webhooks' configurations are in another.
+    # `are_in_another_etcd`: this etcd stores only some resources, and the webhooks' configurations are
+    # in another.
     if hooks.unreadable_count or hooks.are_in_another_etcd:
         why = (
             "this etcd does not have them"

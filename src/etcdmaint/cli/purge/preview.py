@@ -3,7 +3,8 @@
 `by_api` and `in_etcd` print this preview before their question, or as the result of a dry run.
 
 With --disposable, only objects whose deletion is known to set nothing off are deleted. The others are *kept*.
-`RULE_BY_RESOURCE` describes the kinds that this flag knows. *Dependents* are the objects that the selected ones own.
+`RULE_BY_RESOURCE` describes the kinds that this flag knows. *Dependents* are the objects that the
+selected ones own.
 """
 
 from __future__ import annotations
@@ -42,8 +43,8 @@ _MAX_NAMESPACES: Final = 5
 class Preview:
     """Describes the objects that a count has found. `going` are those that are to be deleted.
 
-    The *count* is the scan of etcd that has found them. Its `relatives.count_dependents` returns, by resource, how many
-    objects they own, and how many unreadable ones they may own.
+    The *count* is the scan of etcd that has found them. Its `relatives.count_dependents` returns, by
+    resource, how many objects they own, and how many unreadable ones they may own.
     """
 
     def __init__(

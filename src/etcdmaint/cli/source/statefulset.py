@@ -89,8 +89,8 @@ class EtcdInPods:
 
     async def stopped_by_probes(self) -> dict[str, str]:
         """Return the state of each Pod that a probe may have stopped, or {} if the others are a majority."""
-        # Skip the Pods whose node cannot be reached. `is_in_restart_backoff` below means that the container has ended, and
-        # waits for its restart.
+        # Skip the Pods whose node cannot be reached. `is_in_restart_backoff` below means that the container has
+        # ended, and waits for its restart.
         states = (
             await self.restarting(self.tunnels.pods_with_broken_tunnel)
             if self.uptime_when_full
@@ -292,7 +292,8 @@ def _volume_warnings(pod: EtcdPod, size: int | None) -> Iterator[str]:
     """Yield warnings of a data volume that is not persistent, or no larger than the quota."""
     if "emptyDir" in data_volume(pod):
         yield "etcd's data is on an emptyDir. A Pod that is deleted or replaced loses it"
-    # The quota is known only if it is a plain number and no setting is `unread_settings_reasons`. 0 means etcd's default.
+    # The quota is known only if it is a plain number and no setting is `unread_settings_reasons`. 0 means
+    # etcd's default.
     stated = pod.settings.get("quota-backend-bytes", "0")
     if (
         size

@@ -1,8 +1,8 @@
 """Builds the result of `storage scan`, and prints it: as tables for people, or as JSON or YAML.
 
 A value's *form* is how it is stored: its format or compression, and its encryption. A row of the statistics is
-`is_kubernetes_resource` if its keys belong to a Kubernetes resource; the report calls that `known`. A report without a
-`cluster_id` is of a file, and not of a running member.
+`is_kubernetes_resource` if its keys belong to a Kubernetes resource; the report calls that `known`. A
+report without a `cluster_id` is of a file, and not of a running member.
 """
 
 from __future__ import annotations

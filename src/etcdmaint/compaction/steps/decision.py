@@ -4,12 +4,13 @@ A compaction *copies* each page from which it deletes a revision, so the file ca
 The *room* is the space for those copies: in the quota, or on the disks once etcd is full.
 
 The rounds of `protect`, `compact` and its advice, purges, migrations, early compaction and the rescue all use
-`allowed_compaction`. Each chooses how much room to offer, and whether to wait, warn or refuse. A caller can first
-leave out what is costly to measure: if all fits without it, the measurement is not needed. All sizes are in
-bytes.
+`allowed_compaction`. Each chooses how much room to offer, and whether to wait, warn or refuse. A
+caller can first leave out what is costly to measure: if all fits without it, the measurement is not needed. All
+sizes are in bytes.
 
-The `HistoryToCompact` is the history to compact: the `revisions_to_compact` oldest of the `total_revisions` revisions. `ValueSizes.size_counts` are
-pairs of a value's size and the number of such values. A *step* compacts only the oldest revisions.
+The `HistoryToCompact` is the history to compact: the `revisions_to_compact` oldest of the `total_revisions`
+revisions. `ValueSizes.size_counts` are pairs of a value's size and the number of such values.
+A *step* compacts only the oldest revisions.
 
 An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near. A
 *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
@@ -57,7 +58,10 @@ class CompactionSpace:
     neighbor_values: ValueSizes | None = None
     """Those of the live values that lie next to the old revisions in the file, if a scan has found them."""
     max_share_per_step: float = 1.0
-    """The share of `free_bytes` that a step may take if others follow. The file stays as large as it makes it."""
+    """The share of `free_bytes` that a step may take if others follow.
+
+    The file stays as large as it makes it.
+    """
     snapshot_in_progress: bool = False
     nospace_armed: bool = False
     """Whether NOSPACE is armed. The quota then has no room left to lose, and only the `disks` count."""

@@ -35,8 +35,8 @@ STEP_SHARE: Final = 0.5
 class HistoryToCompact:
     """The history to compact: the `revisions_to_compact` oldest of the `total_revisions` revisions.
 
-    A revision changes `keys_per_revision` keys, and any one of them may have deleted `mass_deleted_keys` more. `assume_snapshot` means
-    that a backup may be running.
+    A revision changes `keys_per_revision` keys, and any one of them may have deleted `mass_deleted_keys` more.
+    `assume_snapshot` means that a backup may be running.
     """
 
     revisions_to_compact: int
@@ -74,7 +74,8 @@ def initial_reserve_bytes(usage: QuotaUsage) -> int:
 
 def keys_per_revision(live: int, puts: int, current_revision: int) -> float:
     """Return how many keys a revision usually changes, from the live keys and a member's count of puts."""
-    # `current_revision` is the number of revisions so far. For example, 3,000 puts in 1,000 revisions are 3 keys in each.
+    # `current_revision` is the number of revisions so far.
+    # For example, 3,000 puts in 1,000 revisions are 3 keys in each.
     return max(1.0, live / current_revision, puts / current_revision)
 
 
@@ -101,8 +102,8 @@ async def halve_for_mass_deletion(
 ) -> int:
     """Halve a step until it also has room for the keys that its revisions have deleted in bulk.
 
-    `fits` is called with a step and its `HistoryToCompact.mass_deleted_keys`. A count delays writes, so keys are counted only if
-    their number matters. Raises EtcdError.
+    `fits` is called with a step and its `HistoryToCompact.mass_deleted_keys`. A count delays writes, so keys
+    are counted only if their number matters. Raises EtcdError.
     """
     while step and not fits(step, UNLIMITED_KEYS):
         # One deleted key for each revision is allowed for anyway.

@@ -202,8 +202,8 @@ class SteppedCompaction:
     ) -> CompactionAllowance:
         """Return how far the first step would go, by a sample. It only reads. Raises EtcdError.
 
-        With `assume_possible_backup`, a step counts only if it fits beside any backup that is not ruled out. With `may_scan`,
-        the store is scanned for a better bound wherever a real step would do so.
+        With `assume_possible_backup`, a step counts only if it fits beside any backup that is not ruled out.
+        With `may_scan`, the store is scanned for a better bound wherever a real step would do so.
         """
         history = await read_voter_history(self._cluster, self._timeout)
         if history.revision < self._revision or self._is_done(history):

@@ -1,18 +1,21 @@
 """Lists every check of a defragmentation run in its order. The first whose verdict is not GO decides.
 
 The comment beside a check says what happens if it does not pass. A member is *due* if it needs and can take a
-defragmentation, and *ready* if this is a good moment. `Admission`, `RunSteps` and `Defragmenter` run the lists. A
-dry run, which the rescue's plan and the advice of `diagnose` also use, takes BEFORE_RUN and `check_member`.
+defragmentation, and *ready* if this is a good moment. `Admission`, `RunSteps` and `Defragmenter` run
+the lists. A dry run, which the rescue's plan and the advice of `diagnose` also use, takes BEFORE_RUN and
+`check_member`.
 
 Some checks set fields of the context for later ones, and must stay before them:
 
 - `healthy` sets `seen`, the members' answers, which nearly every later check reads.
 - `selected_by_rule` puts the member's role and sizes into `row`. Each skip is written there too.
 - `read_earlier_turns` sets `earlier_turns`, for `room_beside_leftover` and `within_time_limit`.
-- `within_time_limit` sets `expected_defrag_seconds`. From that and `row`, `sizes_are_current` sets `inputs` for READY.
+- `within_time_limit` sets `expected_defrag_seconds`.
+  From that and `row`, `sizes_are_current` sets `inputs` for READY.
 - `leadership_may_move` must stay last: `run_checks` keeps only the last result's `move_leader`.
 
-One `MemberCheckContext` serves all members of a run. A field that is read before it is set has the last member's value.
+One `MemberCheckContext` serves all members of a run.
+A field that is read before it is set has the last member's value.
 
 A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE. *Tickets* are
 keys that are written in advance, and serve as the lock under NOSPACE.
@@ -40,7 +43,8 @@ HEALTH_CHECKS: Checks[CheckContext] = (
 )
 HEALTH_AND_EXCLUSIVITY = (*HEALTH_CHECKS, cluster.no_other_defragmenter)  # or fail
 
-# A run then takes the lock, and passes HEALTH_AND_EXCLUSIVITY again. One that is resumed goes on with BEFORE_MEMBER.
+# A run then takes the lock, and passes HEALTH_AND_EXCLUSIVITY again.
+# One that is resumed goes on with BEFORE_MEMBER.
 BEFORE_RUN = (
     *HEALTH_AND_EXCLUSIVITY,
     cluster.room_for_run,

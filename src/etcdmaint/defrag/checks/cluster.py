@@ -6,8 +6,9 @@
 command, and `request.of_policy` if an EtcdDefragPolicy has created it. A member is *due* if the run's rule
 selects it.
 
-A *run* is one pass of defragmentation over the members. `context.cluster_view` asks the cluster and remembers the
-answers, `context.record_writer` has the run's progress, and `context.deps` its request, clock and time limits.
+A *run* is one pass of defragmentation over the members. `context.cluster_view` asks the cluster and
+remembers the answers, `context.record_writer` has the run's progress, and `context.deps` its request, clock and
+time limits.
 """
 
 from __future__ import annotations
@@ -71,8 +72,8 @@ async def same_data(context: CheckContext) -> RunCheckResult:
 
 def metrics_were_read(context: CheckContext) -> RunCheckResult:
     """Wait for a few more tries if a member's /metrics were readable, and have now timed out."""
-    # `members_to_retry` counts this try. It returns no member after the last try, under an alarm, or in a rescue of a
-    # full etcd. The run then goes on without those metrics.
+    # `members_to_retry` counts this try. It returns no member after the last try, under an alarm, or
+    # in a rescue of a full etcd. The run then goes on without those metrics.
     late = context.cluster_view.metrics_retries.members_to_retry(
         context.observation, context.cluster_view.target.access.memory.metrics_endpoints
     )
@@ -92,7 +93,10 @@ def safe_release(context: CheckContext) -> RunCheckResult:
     if refused := refused_releases(versions, context.deps.request.allow_unsafe_version):
         message = "; ".join(refused.values())
         if context.deps.request.unattended:
-            message = f"{message}. {_unsafe_release_advice(versions, of_policy=context.deps.request.created_by_policy)}"
+            message = (
+                f"{message}. "
+                f"{_unsafe_release_advice(versions, of_policy=context.deps.request.created_by_policy)}"
+            )
         return fail(RunOver(RunOutcome.UNSAFE, UnsafeEtcdVersion.reason, message))
     for version in versions:
         for _, sentence in find_hazards(version):

@@ -32,7 +32,10 @@ Checks = tuple[Check[_Context], ...]
 
 
 class CheckContext:
-    """The context for checks of the whole cluster. `observation` has the members' answers in the last health check."""
+    """The context for checks of the whole cluster.
+
+    `observation` has the members' answers in the last health check.
+    """
 
     observation: ClusterStatus
 
@@ -53,8 +56,8 @@ class CheckContext:
 class MemberCheckContext(CheckContext):
     """The context for deciding about the member that may be next. One instance serves a whole run.
 
-    The checks fill in the member's `row`, the `earlier_turns` on this etcd, the `expected_defrag_seconds` seconds of its
-    defragmentation, and the `quota_inputs` for the rules in `quota.py`.
+    The checks fill in the member's `row`, the `earlier_turns` on this etcd, the `expected_defrag_seconds`
+    seconds of its defragmentation, and the `quota_inputs` for the rules in `quota.py`.
     """
 
     row: MemberRow
@@ -105,7 +108,8 @@ class MemberCheckContext(CheckContext):
 class PendingCall(CheckContext):
     """The context for the last checks before Defragment or MoveLeader is sent to the member in `row`.
 
-    `timeout` is the call's, in seconds. `was_leader` says whether the member was the leader when the call was decided.
+    `timeout` is the call's, in seconds. `was_leader` says whether the member was the leader when the
+    call was decided.
     """
 
     def __init__(

@@ -4,9 +4,9 @@ A member answers no request during its *turn*, that is, its defragmentation. The
 that liveness probes or `maxTurn` allow. An unknown budget stops nothing: the run's result then names the
 setting. `checklist.py` calls `within_time_limit`, and `defrag/duration/turn_limit.py` has the arithmetic.
 
-`turns.turns_of_this_run` are the turns of this run, and `turns.full` says that NOSPACE is armed. `target.controllers` is what
-the user has stated of the Kubernetes controllers' leader election. `probes.api_server` says that an API server
-runs on the member's node, and is blocked with it.
+`turns.turns_of_this_run` are the turns of this run, and `turns.full` says that NOSPACE is armed.
+`target.controllers` is what the user has stated of the Kubernetes controllers' leader election.
+`probes.api_server` says that an API server runs on the member's node, and is blocked with it.
 
 The *candidate* is the context that the checks share. Its `row` is the record of the member being checked. A
 *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
@@ -57,7 +57,8 @@ async def within_time_limit(candidate: MemberCheckContext) -> RunCheckResult:
     # A single restart that no time limit explains (`restart_is_unexplained`) stops counting after some hours.
     retry_at = turn_limit.unexplained_restart_expiry(restart) if restart else None
     if presence and presence.is_harmed_by_turn(member_id):
-        # It has restarted in this rescue. As `restart_is_unexplained`, it is tried again only if its data has shrunk.
+        # It has restarted in this rescue. As `restart_is_unexplained`, it is tried again only if its
+        # data has shrunk.
         restart = replace(presence.restarts[member_id], restart_is_unexplained=True)
         retry_at = None
     field = candidate.cluster_view.target.setting_names.max_turn

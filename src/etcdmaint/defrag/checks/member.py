@@ -3,9 +3,10 @@
 `checklist.py` has their order. A member is *due* while no check has skipped it, and its *turn* is its
 defragmentation. The checks of the moment gather their inputs here, and `quota.py` decides.
 
-A *policy's run* (`created_by_policy`) was created by an EtcdDefragPolicy, and waits or skips a member where a *person's
-run* only warns. `inputs.nospace_armed` says that NOSPACE is armed. `deps.presence` exists only in the rescue of a full
-etcd. `candidate.observation` has the members' answers in the last health check.
+A *policy's run* (`created_by_policy`) was created by an EtcdDefragPolicy, and waits or skips a member
+where a *person's run* only warns. `inputs.nospace_armed` says that NOSPACE is armed. `deps.presence`
+exists only in the rescue of a full etcd. `candidate.observation` has the members' answers in the last
+health check.
 
 The *candidate* is the context that the checks share. Its `row` is the record of the member being checked.
 """
@@ -237,7 +238,8 @@ async def leadership_may_move(candidate: MemberCheckContext) -> RunCheckResult:
     """
     if not candidate.quota_inputs.due or candidate.row.role is not MemberRole.LEADER:
         return GO
-    # `backups.metrics_after_commit` is the reading that `no_uncounted_backup` has just taken, if any. A dry run takes none.
+    # `backups.metrics_after_commit` is the reading that `no_uncounted_backup` has just taken, if any.
+    # A dry run takes none.
     metrics = (
         candidate.observation.metrics.get(candidate.row.member_id)
         if candidate.quota_inputs.dry_run

@@ -10,9 +10,11 @@ The functions are pure. A run's checks and `Admission` call them, and so does `d
 Of the `QuotaCheckInputs`:
 - `created_by_policy`: an EtcdDefragPolicy has created the run. Any other is *a person's*.
 - `nospace_armed`: NOSPACE is armed. `in_write_burst`: early compaction is absorbing a burst of writes.
-- `seconds_until_compacted`: the seconds that the turn and the next compaction may take, in which the writes pile up.
-- `voter_file_growth`: how each voter's file grows. `bytes_below_quota` is its distance to the quota, `seconds_until_quota` the seconds until it is
-  there, and `unusable_free_bytes` the free bytes that the writes cannot use.
+- `seconds_until_compacted`: the seconds that the turn and the next compaction may take, in which the
+  writes pile up.
+- `voter_file_growth`: how each voter's file grows. `bytes_below_quota` is its distance to the quota,
+  `seconds_until_quota` the seconds until it is there, and `unusable_free_bytes` the free bytes that the writes
+  cannot use.
 
 An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
 """
@@ -142,7 +144,8 @@ def _why_writes_may_not_fit(inputs: QuotaCheckInputs) -> tuple[str, str] | None:
     if inputs.written_bytes_per_second * inputs.seconds_until_compacted <= _room(inputs):
         return None
     return "NoRoomForWrites", (
-        f"clients write {format_size(int(inputs.written_bytes_per_second))} a second, and {inputs.name} has room for "
+        f"clients write {format_size(int(inputs.written_bytes_per_second))} a second, "
+        f"and {inputs.name} has room for "
         f"{format_size(int(_room(inputs)))}. Its defragmentation and the next compaction may take "
         f"{rough_duration(inputs.seconds_until_compacted)}"
     )
@@ -197,7 +200,8 @@ def check_leader(inputs: QuotaCheckInputs, transfer: TransferInputs) -> RunCheck
         and not _keys_are_negligible(inputs, leases)
     ):
         why = (
-            f"leadership moved {rough_duration(max(1, leases.seconds_since_transfer or 0))} ago, which delayed the expiry "
+            f"leadership moved {rough_duration(max(1, leases.seconds_since_transfer or 0))} ago, "
+            f"which delayed the expiry "
             "of keys. Another transfer before they have expired would let them pile up"
         )
         expire_in = max(

@@ -1,12 +1,12 @@
 """Warms a member's page cache before its defragmentation, while it still serves (docs/decisions/0105).
 
-A defragmentation waits for the disk once for each page that is not cached, with the member blocked. So `RunSteps`
-first has the member *read* its file, by the Hash RPC. A read cannot be cancelled, and a Defragment would block
-the member and wait for it. So the run follows a read that gives no answer until it has ended.
+A defragmentation waits for the disk once for each page that is not cached, with the member blocked. So
+`RunSteps` first has the member *read* its file, by the Hash RPC. A read cannot be cancelled, and a Defragment
+would block the member and wait for it. So the run follows a read that gives no answer until it has ended.
 
 The *candidate* is the member that is about to be defragmented: `row` is its entry in the run's record, and
-`observation` has the answers of the last health check. A BoundedWait makes the run wait and check again. A *rescue*
-compacts and defragments a full etcd.
+`observation` has the answers of the last health check. A BoundedWait makes the run wait and check
+again. A *rescue* compacts and defragments a full etcd.
 """
 
 from __future__ import annotations
@@ -109,8 +109,9 @@ class CacheWarmup:
     def _is_reading(self, member_id: int) -> bool | None:
         """Return whether any client's read runs on the member, or None if its /metrics do not show that."""
         metrics = self._candidate.observation.metrics.get(member_id)
-        # A release that does not count every call (`undercounts_grpc_calls`) gives None for no reads. It has shown this
-        # one, so None now means that it has ended. `hash_calls_in_flight` is the number of Hash calls in progress.
+        # A release that does not count every call (`undercounts_grpc_calls`) gives None for no reads.
+        # It has shown this one, so None now means that it has ended.
+        # `hash_calls_in_flight` is the number of Hash calls in progress.
         if metrics and metrics.undercounts_grpc_calls and self._seen_in_metrics:
             return bool(metrics.hash_calls_in_flight)
         return (
@@ -125,7 +126,10 @@ class CacheWarmup:
         )
 
     def _wait_error(self, member_id: int) -> BoundedWait:
-        message = f"{self._candidate.observation.name(member_id)} reads its file into memory, and serves meanwhile"
+        message = (
+            f"{self._candidate.observation.name(member_id)} reads its file into memory, "
+            f"and serves meanwhile"
+        )
         return BoundedWait(READING_FILE, message)
 
     async def _ends_within(self, member_id: int, seconds: float) -> bool:

@@ -17,7 +17,8 @@ def notes_on_skipped_checks(
 ) -> Iterator[RunNote]:
     """Yield what is not checked, and the setting that would enable it.
 
-    `member_ids` is as in `notes_on_missing_metrics`. `lacks_limit` says that neither probes nor a setting limit a turn.
+    `member_ids` is as in `notes_on_missing_metrics`.
+    `lacks_limit` says that neither probes nor a setting limit a turn.
     """
     yield from notes_on_missing_metrics(target, observation, member_ids)
     if unknown := unknown_disks(target, observation):

@@ -16,8 +16,9 @@ from etcdmaint.health.room.filling import seconds_until_full
 class FileGrowth:
     """A member's file that grows although it has free pages, because those are too fragmented for the writes.
 
-    `bytes_below_quota` is the bytes between the file's size and its quota, `unusable_free_bytes` the free bytes that the writes do
-    not use, and `bytes_per_second` the growth in bytes a second. The defaults describe a file that does not grow.
+    `bytes_below_quota` is the bytes between the file's size and its quota, `unusable_free_bytes` the free bytes
+    that the writes do not use, and `bytes_per_second` the growth in bytes a second.
+    The defaults describe a file that does not grow.
     """
 
     bytes_below_quota: float = math.inf

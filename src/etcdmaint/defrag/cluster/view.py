@@ -135,9 +135,10 @@ class ClusterConnection:
 class ClusterView(ClusterConnection):
     """The connection of one run, with its latest observations and its deadline.
 
-    A health check calls `connect_to_current_target`, `observe` and `require_same_data`, and `record_passed_check` if all is well. From `connect_to_current_target` until
-    then, the view is `health_check_not_passed` and `health_check_is_outdated`. `write_load` measures the writes from the checks that pass, and
-    `metrics_retries` tracks the members whose /metrics have timed out.
+    A health check calls `connect_to_current_target`, `observe` and `require_same_data`, and
+    `record_passed_check` if all is well. From `connect_to_current_target` until then, the view is
+    `health_check_not_passed` and `health_check_is_outdated`. `write_load` measures the writes from the checks
+    that pass, and `metrics_retries` tracks the members whose /metrics have timed out.
     """
 
     def __init__(
@@ -165,7 +166,9 @@ class ClusterView(ClusterConnection):
         self.first_healthy_observation: ClusterStatus | None = None
         """The members' answers in the first health check that passed."""
         self.is_redirected = False
-        """Whether `reconnect_or_keep_connection` last found that the target has changed, and leads to another cluster."""
+        """Whether `reconnect_or_keep_connection` last found that the target has changed, and leads to
+        another cluster.
+        """
         self._target_read_at = self._passed_at = self.data_compared_at = -math.inf
         """`data_compared_at` is when the members' data last passed a thorough comparison."""
         self._pending_count = 0

@@ -45,7 +45,8 @@ class WriteLoad:
         observation = self._observations[-1][1]
         request = self._deps.request
         # The expected time can be far off, so it counts as no less than the shortest timeout.
-        # `DURATION_SAFETY_FACTOR` is a safety factor: 100 s count as 150 s, and 10 s as the default floor of 60 s.
+        # `DURATION_SAFETY_FACTOR` is a safety factor: 100 s count as 150 s, and 10 s as the default
+        # floor of 60 s.
         seconds = max(self._deps.timing.timeout_floor, DURATION_SAFETY_FACTOR * expected_seconds)
         # Add the mean duration of the member's compactions.
         if (metrics := observation.metrics.get(member_id)) and metrics.compactions:

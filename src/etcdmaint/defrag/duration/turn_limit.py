@@ -5,7 +5,8 @@ a member whose turn is too long. Nothing is then reclaimed, and a copy of the da
 So a turn is not begun if it is predicted to exceed its *budget*, the time that it may take.
 
 Earlier restarts count too. A restart is *explained* if the member was seen working until a time limit was near.
-Otherwise it is *unexplained* (`restart_is_unexplained` in the code), and may have had nothing to do with the turn.
+Otherwise it is *unexplained* (`restart_is_unexplained` in the code), and may have had nothing to do
+with the turn.
 
 The functions are pure. `defrag/member/turns.py` stores the history that they take, and
 `defrag/checks/duration.py` asks them.
@@ -148,8 +149,8 @@ def predict(
         [turn.bytes_per_second for turn in large if not turn.restarted]
         or [ASSUMED_BYTES_PER_SECOND]
     )
-    # A turn that a restart cut short did not finish, so its `bytes_per_second` is too high. It can show that etcd is slower
-    # than usual, never that it is faster.
+    # A turn that a restart cut short did not finish, so its `bytes_per_second` is too high. It can show that
+    # etcd is slower than usual, never that it is faster.
     rates = [
         t.bytes_per_second for t in large if not t.restarted or t.bytes_per_second < usual_rate
     ][-TURNS_TO_MEASURE_RATE:]

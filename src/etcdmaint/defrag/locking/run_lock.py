@@ -54,14 +54,14 @@ from etcdmaint.health.observation import ClusterStatus
 class RunLock:
     """The lock of one run. A caller that passes its own `tickets` also releases them.
 
-    A run calls `take`, then `mark_member` before each Defragment, and `release` at its end. `keep_alive` renews the key's
-    lease meanwhile. The run has the key (`has_lock_key`), a ticket (`tickets.held`), or neither, and `has_key_or_ticket` covers
-    the first two. `self.tickets` takes and renews a ticket, while a local `tickets` is their state as read from
-    etcd.
+    A run calls `take`, then `mark_member` before each Defragment, and `release` at its end. `keep_alive` renews
+    the key's lease meanwhile. The run has the key (`has_lock_key`), a ticket (`tickets.held`), or neither, and
+    `has_key_or_ticket` covers the first two. `self.tickets` takes and renews a ticket, while a local `tickets`
+    is their state as read from etcd.
 
-    The other parts of a run reach `deps` (the request, the clock), `record_writer` (the saved progress) and `cluster_view`
-    (the connection) through this object. `deps.leadership` is about the operator's Lease, not about etcd's
-    leader: its `assert_held` raises once this process may no longer act.
+    The other parts of a run reach `deps` (the request, the clock), `record_writer` (the saved progress) and
+    `cluster_view` (the connection) through this object. `deps.leadership` is about the operator's Lease, not
+    about etcd's leader: its `assert_held` raises once this process may no longer act.
     """
 
     def __init__(
@@ -137,8 +137,8 @@ class RunLock:
         """Take the lock, or take it over from an earlier process of ours, by compare-and-swap.
 
         Raises LockHeld if another client has it. On a full etcd, this takes a ticket instead, or may return
-        with neither: check `has_key_or_ticket`. `is_running` says whether another run of that name is under way in this
-        process. Its lock is then not taken over.
+        with neither: check `has_key_or_ticket`. `is_running` says whether another run of that name is
+        under way in this process. Its lock is then not taken over.
         """
         self.deps.leadership.assert_held()
         if self.tickets.held:

@@ -10,9 +10,9 @@ Tickets name no owner. A client therefore acts at number n only if etcd has answ
 n - 2 and to n. So no other client ever acts at n + 2, and after a renewal without an answer the holder of n may
 move on from there, even if it was another client that broke the lock and took n + 2.
 
-The number of tickets also stores one fact: fewer than `HOLD_BELOW_TICKETS` mean that quota protection is *on hold*, and
-leaves the full etcd to a person. A *run* defragments the members, and a *rescue* also compacts first, to end
-NOSPACE.
+The number of tickets also stores one fact: fewer than `HOLD_BELOW_TICKETS` mean that quota protection
+is *on hold*, and leaves the full etcd to a person. A *run* defragments the members, and a *rescue* also
+compacts first, to end NOSPACE.
 """
 
 from __future__ import annotations
@@ -55,7 +55,9 @@ _NO_LOCK = Compare.mod_revision(LOCK_KEY, 0)
 
 @dataclass(frozen=True, slots=True)
 class Tickets:
-    """The tickets as read from etcd: the `lowest` number, their `count`, and the `takeover_seconds` time in seconds."""
+    """The tickets as read from etcd: the `lowest` number, their `count`, and the `takeover_seconds`
+    time in seconds.
+    """
 
     lowest: int = 0
     count: int = 0
@@ -165,8 +167,8 @@ async def replace_spent_tickets(client: MemberClient, *, timeout: float) -> None
 async def record_hold(client: MemberClient, tickets: Tickets, *, timeout: float) -> bool:
     """Under NOSPACE: record a hold, by deleting all but 30 or 31 tickets. Return whether it is recorded.
 
-    It fails if another client has made a move since the tickets were `tickets`. If the lock was held then, it is
-    taken from its holder. Raises EtcdError.
+    It fails if another client has made a move since the tickets were `tickets`. If the lock was held
+    then, it is taken from its holder. Raises EtcdError.
     """
     if tickets.count >= HOLD_BELOW_TICKETS:
         spent = tickets.count - HOLD_BELOW_TICKETS + 1
@@ -180,11 +182,13 @@ async def record_hold(client: MemberClient, tickets: Tickets, *, timeout: float)
 class TicketLock:
     """Takes, renews and releases the ticket lock for one client. Its methods raise EtcdError.
 
-    An `unattended` client leaves the `TICKETS_RESERVED_FOR_PERSON` for a person. An `automatic` one does too, and changes a full
-    etcd only while it holds a ticket. The parameter `tickets` is always the tickets as just read.
+    An `unattended` client leaves the `TICKETS_RESERVED_FOR_PERSON` for a person. An `automatic` one does too,
+    and changes a full etcd only while it holds a ticket.
+    The parameter `tickets` is always the tickets as just read.
 
-    A client calls `require_free`, `take`, `renew` before each change, and then `release` or `abandon`. `_held` says
-    whether it may act. `_number` outlasts that if a release got no answer, so that a later call can finish it.
+    A client calls `require_free`, `take`, `renew` before each change, and then `release` or `abandon`.
+    `_held` says whether it may act. `_number` outlasts that if a release got no answer, so that a later call
+    can finish it.
     """
 
     def __init__(

@@ -64,7 +64,9 @@ class LeaderTransfers:
         self._sampled_at = -math.inf
 
     async def observe(self, observation: ClusterStatus, expected_seconds: float) -> TransferInputs:
-        """Return the inputs for deciding on a transfer, before the leader is blocked for `expected_seconds` seconds."""
+        """Return the inputs for deciding on a transfer, before the leader is blocked for
+        `expected_seconds` seconds.
+        """
         request = self._deps.request
         leader = observation.leader
         await self._read_leases(observation)

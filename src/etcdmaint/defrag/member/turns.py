@@ -2,8 +2,8 @@
 
 A *turn* is the defragmentation of one member. The member answers no liveness probe meanwhile, so the kubelet
 can restart a member whose turn takes too long. A turn's *budget* is the time that it may take. A run asks
-`TurnHistory` for the history and the budget before each member, and reports the outcome afterwards. The rules are
-in `defrag/duration/turn_limit.py`.
+`TurnHistory` for the history and the budget before each member, and reports the outcome afterwards.
+The rules are in `defrag/duration/turn_limit.py`.
 
 The history is one JSON value in the etcd itself, the only place that both the operator and the command line
 reach. Other releases read that value too: docs/decisions/0102 has its format.
@@ -132,8 +132,10 @@ async def read_turns(client: MemberClient, *, timeout: float) -> tuple[PastTurn,
 class TurnHistory:
     """Gives one run the history of its etcd and each member's budget, and records the run's own turns.
 
-    For each member, `prepare` comes first: it sets `nospace_armed`, by which `turns_that_count` and `budget` then decide.
-    `record_turn` follows the turn. It writes through the run's lock, so only the lock's holder changes the history.
+    For each member, `prepare` comes first: it sets `nospace_armed`, by which `turns_that_count` and `budget`
+    then decide.
+    `record_turn` follows the turn. It writes through the run's lock, so only the lock's holder changes
+    the history.
     """
 
     def __init__(self, lock: RunLock) -> None:
@@ -162,8 +164,8 @@ class TurnHistory:
             ]
         limit = self._restart_limit(probes)
         now = self._deps.clock.now()
-        # A single unexplained restart is dropped if its time rules the limit out as its cause (`counts_when_writable` is
-        # false), or after 12 hours (`is_expired_restart`).
+        # A single unexplained restart is dropped if its time rules the limit out as its cause
+        # (`counts_when_writable` is false), or after 12 hours (`is_expired_restart`).
         return [
             turn
             for turn in history

@@ -6,10 +6,11 @@ whenever an input has changed, and carries the decision out. A decision asks for
 that follows from its time. So a run that was just created, and one that a killed process created, are the same
 case.
 
-The inputs are a `PolicyInputs`. Its `refusal` says why this operator must not act on the policy, `has_free_slot` that
---max-concurrent-runs lets a run begin now, and `cluster_has_unfinished_run` that the cluster has an unfinished run. Its `attempt` is
-the outcome of creating the run that the last decision asked for. `STAMP_FAILED` is the result if that could not
-be created.
+The inputs are a `PolicyInputs`. Its `refusal` says why this operator must not act on the policy,
+`has_free_slot` that
+--max-concurrent-runs lets a run begin now, and `cluster_has_unfinished_run` that the cluster has an unfinished
+run. Its `attempt` is the outcome of creating the run that the last decision asked for. `STAMP_FAILED` is the
+result if that could not be created.
 """
 
 from __future__ import annotations
@@ -67,7 +68,9 @@ _SCHEDULING_REASONS = ("Scheduled", PolicyResult.STAMP_FAILED)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PolicyDecision:
-    """What the controller must do: write `status` and `conditions`, then create `run_to_create` and delete `expired_runs`."""
+    """What the controller must do: write `status` and `conditions`, then create `run_to_create` and delete
+    `expired_runs`.
+    """
 
     status: EtcdDefragPolicyStatus
     conditions: Mapping[PolicyCondition, Condition]

@@ -39,7 +39,8 @@ def active_message(
 ) -> str:
     """Return the message of a policy that may act.
 
-    `no_run_reason` is what has prevented a run in this decision. `makes_run` says that the decision creates one.
+    `no_run_reason` is what has prevented a run in this decision.
+    `makes_run` says that the decision creates one.
     """
     stored_message = _stored_message(inputs)
     if healthy.reason in _CLUSTER_FAULTS:

@@ -5,7 +5,8 @@ exceeds it in two measurements in a row. That threshold is then added to the run
 `trigger`. A `NoRunReason` is a reason why no run is created.
 
 A *sample* is one measurement of the cluster, and `inputs.samples` has the last two. `UNDECIDED` means that
-the next one decides. `inputs.cluster_has_unfinished_run` says that the cluster has an unfinished run, of this policy or not.
+the next one decides. `inputs.cluster_has_unfinished_run` says that the cluster has an unfinished run, of this
+policy or not.
 """
 
 from __future__ import annotations
@@ -186,7 +187,9 @@ def is_space_freed(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> bool
 
 
 def _would_disarm(inputs: PolicyInputs) -> bool:
-    """Return whether a run would leave each file as small as `alarms.why_nospace_must_stay` asks, by the last sample."""
+    """Return whether a run would leave each file as small as `alarms.why_nospace_must_stay` asks, by
+    the last sample.
+    """
     rule = _rule_for(inputs, RunCause.NO_SPACE)
     members = [each for each in inputs.samples[-1].members if each.db_size]
     full_size = max((_sizes(each).db_size for each in members), default=0)

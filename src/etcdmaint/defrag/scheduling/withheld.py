@@ -1,7 +1,8 @@
 """Words the reasons why an EtcdDefragPolicy creates no run, for the message of its condition Active.
 
-A rule that prevents a run returns a `NoRunReason`, and `explanation.py` chooses one for the message. Each change
-of the message is a write to etcd, so a text has absolute times, and no figure that a measurement changes.
+A rule that prevents a run returns a `NoRunReason`, and `explanation.py` chooses one for the message.
+Each change of the message is a write to etcd, so a text has absolute times, and no figure that a
+measurement changes.
 """
 
 from __future__ import annotations
@@ -103,7 +104,8 @@ def run_under_way(run: PolicyRun) -> NoRunReason:
 def recently_defragmented(until: datetime) -> NoRunReason:
     """Return the reason for a member that the policy has defragmented a short time ago."""
     text = (
-        f"The policy rests until {format_utc(until)} (spec.when.minIntervalSeconds). Before that, a member that "
+        f"The policy rests until {format_utc(until)} (spec.when.minIntervalSeconds). Before that, "
+        f"a member that "
         "it has just defragmented triggers no run, unless etcd is full."
     )
     return NoRunReason(text, until)

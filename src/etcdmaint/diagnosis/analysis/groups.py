@@ -1,13 +1,14 @@
 """Works out what a purge of a diagnosis's largest objects would select, and what it would free. Pure.
 
-A *group* is an `ObjectGroup`: objects of one resource. Its `subgroup` is the *subgroup* that has most of its bytes, and
-shares an owner, a finished phase or a name prefix. Objects are *disposable* if deleting them is known to set
-nothing off. The examinations use this file to judge the groups, and `remedies/` to advise their deletion.
+A *group* is an `ObjectGroup`: objects of one resource. Its `subgroup` is the *subgroup* that has most
+of its bytes, and shares an owner, a finished phase or a name prefix. Objects are *disposable* if deleting them
+is known to set nothing off. The examinations use this file to judge the groups, and `remedies/` to advise their
+deletion.
 
-`facts.largest_groups` are the largest groups. A `disposable_kind_of` describes a kind that can be disposable: it `creation_starts_work` if
-creating an object starts work, as with a Job, and its `disposable_dependents` are the resources that are deleted with it. In a
-subgroup, `finished_phases` are the words with which its objects have finished, and `owner_api_group` is the API group of
-their owners.
+`facts.largest_groups` are the largest groups. A `disposable_kind_of` describes a kind that can be disposable:
+it `creation_starts_work` if creating an object starts work, as with a Job, and its `disposable_dependents` are
+the resources that are deleted with it. In a subgroup, `finished_phases` are the words with which its objects
+have finished, and `owner_api_group` is the API group of their owners.
 """
 
 from __future__ import annotations

@@ -33,7 +33,9 @@ class MeasuredWrites:
 def without_minor_writers(
     facts: DiagnosisFacts, watch: WriteActivity, measured: MeasuredWrites
 ) -> DiagnosisFacts:
-    """Return the facts without the writers in `most_written_groups`, if they explain little of what was measured."""
+    """Return the facts without the writers in `most_written_groups`, if they explain little of what
+    was measured.
+    """
     rate = _unexplained_rate(facts, watch, measured) if facts.most_written_groups else 0.0
     if not rate:
         return facts

@@ -1,6 +1,7 @@
 """Computes which quota to advise, by one rule for both `diagnose` and `rescue`. Pure.
 
-`DbSizesAndQuotas` has a pair for each member: the size of its file and its quota, in bytes. A negative quota is none.
+`DbSizesAndQuotas` has a pair for each member: the size of its file and its quota, in bytes.
+A negative quota is none.
 """
 
 from __future__ import annotations

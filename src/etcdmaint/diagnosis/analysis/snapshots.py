@@ -5,7 +5,8 @@ defragmentation blocks the member until the snapshot ends. `planning/space.py` r
 that advise a compaction ask `members_with_snapshot` first.
 
 `facts.growth_of` gives the bytes that a member's `file` and its pages `in_use` have gained during the
-diagnosis, and the seconds until it is full at that rate. Its `is_sending_snapshot` is None if /metrics cannot show one.
+diagnosis, and the seconds until it is full at that rate.
+Its `is_sending_snapshot` is None if /metrics cannot show one.
 """
 
 from __future__ import annotations

@@ -9,9 +9,10 @@ NOSPACE is disarmed only below 90 % (`HEADROOM_LIMIT`). A *rescue* compacts, def
 alarm.
 
 A size that comes from a sample is a range: `least`, `likely` and `most`. `facts.largest_groups` are the largest
-*groups* of objects, and `facts.most_written_groups` those that write the most now. `facts.non_key_bytes` has the bytes of leases,
-users and roles. `facts.growth_rates` has the growth rates: its `seconds_until_full(seconds)` is the time until etcd is full if
-that much history is kept, and `retention` is the range of what is kept now.
+*groups* of objects, and `facts.most_written_groups` those that write the most now. `facts.non_key_bytes` has
+the bytes of leases, users and roles. `facts.growth_rates` has the growth rates: its
+`seconds_until_full(seconds)` is the time until etcd is full if that much history is kept, and `retention` is
+the range of what is kept now.
 """
 
 from __future__ import annotations
@@ -231,8 +232,8 @@ class SpaceAnalysis:
         Deleted keys are estimated from the latest revisions, and earlier ones may have been far larger.
         """
         facts = self.facts
-        # `revisions_if_never_compacted` is the number of revisions then. Even at the largest size of a request, too few
-        # could not explain these bytes.
+        # `revisions_if_never_compacted` is the number of revisions then. Even at the largest size of a
+        # request, too few could not explain these bytes.
         are_enough_revisions = (
             facts.revisions_if_never_compacted * REQUEST_LIMIT_BYTES
             > self.bytes_by_part[UNEXPLAINED]
@@ -277,7 +278,8 @@ class SpaceAnalysis:
         """The largest group of objects, if there is certainly too much live data; else None."""
         if self.nospace_armed:
             # A rescue that finds no history to drop leaves etcd as full as it is.
-            # It helps if history takes a twentieth of the quota, or if quota protection is on hold (`protection_is_on_hold`):
+            # It helps if history takes a twentieth of the quota, or if quota protection is on hold
+            # (`protection_is_on_hold`):
             # that leaves NOSPACE armed because of the raft log. Live data may then take 90 % of the quota,
             # and otherwise 80 %.
             rescue_helps = self.facts.protection_is_on_hold or 20 * self.history_bytes > self.quota
@@ -322,7 +324,9 @@ class SpaceAnalysis:
         return 20 * self.live_bytes_range.least > 19 * self.db_size
 
     def live_data_exceeds(self, live: int, share: Fraction = NEARLY_FULL_SHARE) -> bool:
-        """Whether so much `live_bytes_range` data takes more than a `share` of the quota, or packs a nearly full file."""
+        """Whether so much `live_bytes_range` data takes more than a `share` of the quota, or packs a
+        nearly full file.
+        """
         in_use = (self.member.db_size_in_use or 0) - (self.facts.history_bytes or 0)
         return 0 < share * self.quota < live or (
             self.is_full_of_live_data and 0 < NEARLY_FULL_SHARE * self.quota <= in_use
@@ -332,8 +336,8 @@ class SpaceAnalysis:
     def seconds_left(self) -> float:
         """The seconds until etcd is full; infinity if that is not expected.
 
-        This is `facts.seconds_until_full`, or the time at the longest possible retention if that is sooner and below six
-        hours. So it can be finite where the facts have no deadline.
+        This is `facts.seconds_until_full`, or the time at the longest possible retention if that is sooner and
+        below six hours. So it can be finite where the facts have no deadline.
         """
         pace = self.facts.growth_rates
         possible = pace.seconds_until_full(pace.retention.most) if pace else math.inf

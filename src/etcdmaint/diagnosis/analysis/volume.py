@@ -65,7 +65,8 @@ def _ending_first(facts: DiagnosisFacts) -> _Volumes:
     return [
         (member, disk)
         for member, disk in _known_volumes(facts)
-        # `db_size_limit_before_quota` is the file's size at which the volume is full, if that comes before this quota.
+        # `db_size_limit_before_quota` is the file's size at which the volume is full, if that comes
+        # before this quota.
         if member.quota and disk.db_size_limit_before_quota(quota)
     ]
 
@@ -208,7 +209,10 @@ def data_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
             " If the member runs on this volume, that can stop it, and keep it from starting."
         )
     if disk.failed_defrag_copies:
-        summary += f" A defragmentation that has not finished has written {format_files(disk.failed_defrag_copies)}."
+        summary += (
+            f" A defragmentation that has not finished has written "
+            f"{format_files(disk.failed_defrag_copies)}."
+        )
         # A locked database is not read, but not every file system has locks.
         text = "Unless etcd or etcdutl is running on this directory, delete member/snap/db.tmp.* in it."
         steps.append(AdviceStep(text, role=StepPurpose.PREPARATION, effect=StepEffect.FREES_VOLUME))

@@ -53,16 +53,18 @@ def cannot_start_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
         return
     faults = []
     # In a damaged database, a raft index (`applied_index`) of 0 may only mean that the index is lost.
-    # `is_behind_raft_snapshot`: the database is older than the raft snapshot. That is no fault if the leader has sent a
-    # `received_snapshot_db`, which etcd takes at its start.
+    # `is_behind_raft_snapshot`: the database is older than the raft snapshot. That is no fault if the
+    # leader has sent a `received_snapshot_db`, which etcd takes at its start.
     if (
         files.is_behind_raft_snapshot
         and not files.received_snapshot_db
         and (files.applied_index or not facts.file_fault)
     ):
         faults.append(
-            f"The database is older than the raft snapshot beside it: it is at raft index {files.applied_index}, "
-            f"and the snapshot at {files.raft_snapshot_index}. The disk has lost writes, as in a power cut, or the "
+            f"The database is older than the raft snapshot beside it: "
+            f"it is at raft index {files.applied_index}, "
+            f"and the snapshot at {files.raft_snapshot_index}. The disk has lost writes, "
+            f"as in a power cut, or the "
             "file was replaced by an older copy."
         )
     if files.wal and files.wal.fault:
@@ -123,7 +125,8 @@ def intact_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     if files.is_behind_raft_snapshot and files.received_snapshot_db:
         yield Finding(
             FindingLevel.CHECKED,
-            f"the leader has sent a newer database, {files.received_snapshot_db}, which replaces this one at the "
+            f"the leader has sent a newer database, {files.received_snapshot_db}, "
+            f"which replaces this one at the "
             "next start. It was not checked: choose it with --file-entry.",
         )
 

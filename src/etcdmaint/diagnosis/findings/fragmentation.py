@@ -1,8 +1,8 @@
 """Builds the finding that a file has many free pages, and the step that gives them back. Pure.
 
-`conclusions.py` calls `fragmentation_findings`. The other modules that advise a defragmentation take its warnings and its
-duration from here. A voter is *due* if `ADVISED_DEFRAG_RULE` selects it, for example because over half of a
-large file is free.
+`conclusions.py` calls `fragmentation_findings`. The other modules that advise a defragmentation take its
+warnings and its duration from here. A voter is *due* if `ADVISED_DEFRAG_RULE` selects it, for example because
+over half of a large file is free.
 """
 
 from __future__ import annotations
@@ -75,7 +75,8 @@ def fragmentation_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     if _alerts(worst):
         text += " The alert etcdDatabaseHighFragmentationRatio fires for this."
     advice = (
-        f"Give them back to the disk. This starts without asking, and {describe_defrag_blocking(facts)} for about "
+        f"Give them back to the disk. This starts without asking, "
+        f"and {describe_defrag_blocking(facts)} for about "
         f"{defrag_duration(facts)}:"
     )
     call = advised_run(

@@ -77,7 +77,8 @@ def compression_risk_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
 
 def _make_readable(facts: DiagnosisFacts) -> AdviceStep:
     """Return the step for an API server that cannot read the compressed values."""
-    # `frame_encrypted_by_resource` says for each resource whether a compressed value that was met is also encrypted.
+    # `frame_encrypted_by_resource` says for each resource whether a compressed value that was met is
+    # also encrypted.
     encrypted = any(facts.frame_encrypted_by_resource.values())
     if facts.gateways and not encrypted:
         return AdviceStep(

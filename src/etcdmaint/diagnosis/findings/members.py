@@ -1,7 +1,8 @@
 """Builds the findings on the members: whether they have the same data, a majority, and answer. Pure.
 
-`conclusions.py` applies the rules `damage_findings` and `silent`. `diagnose` uses `connection_failure_finding` if it reaches no
-cluster at all. A *silent* member does not answer from here, which does not prove that it is down.
+`conclusions.py` applies the rules `damage_findings` and `silent`. `diagnose` uses `connection_failure_finding`
+if it reaches no cluster at all. A *silent* member does not answer from here, which does not prove that
+it is down.
 
 - `may_be_down`: a member's connection fails as that of a stopped member does, for example by a refusal.
 - `facts.accept_down`: the flags with which a command goes on without the silent members. It is empty if one of
@@ -10,8 +11,8 @@ cluster at all. A *silent* member does not answer from here, which does not prov
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
 
-A step's `StepPurpose` decides its position in the plan: a preparation comes before every cure, and a follow-up after
-it. Its `StepEffect` lets the plan fit it to other findings' steps.
+A step's `StepPurpose` decides its position in the plan: a preparation comes before every cure, and a
+follow-up after it. Its `StepEffect` lets the plan fit it to other findings' steps.
 """
 
 from __future__ import annotations
@@ -120,7 +121,8 @@ def damage_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
         which = f"If it confirms that {names}" if names else "If it shows a member that"
         yield Finding(
             FindingLevel.DAMAGED,
-            f"{facts.describe_alarm(AlarmKind.CORRUPT)}: etcd found that its members do not hold the same data, and "
+            f"{facts.describe_alarm(AlarmKind.CORRUPT)}: "
+            f"etcd found that its members do not hold the same data, and "
             "takes no writes.",
             steps=(
                 _CHANGE_NOTHING,
@@ -130,7 +132,8 @@ def damage_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
                     "https://etcd.io/docs/v3.6/op-guide/data_corruption/"
                 ),
                 AdviceStep(
-                    f"When that command shows one hash, run `{facts.command_builder.etcdctl('alarm', 'disarm')}`."
+                    f"When that command shows one hash, "
+                    f"run `{facts.command_builder.etcdctl('alarm', 'disarm')}`."
                 ),
             ),
         )
@@ -308,7 +311,8 @@ def _while_missing(facts: DiagnosisFacts, state: FindingLevel) -> list[AdviceSte
         text = "If it stays down, and the others must give space back now (each one stalls for {}):"
         call = advised_run(facts, AdvisedCommand.DEFRAG, narrowest_rule_selecting(due))
         step = facts.step(text.format(defrag_duration(facts)), call, StepPurpose.FOLLOW_UP)
-        # `adapt_to_leader_transfer` adapts the step if a new leader, which renews all leases, would overfill the quota.
+        # `adapt_to_leader_transfer` adapts the step if a new leader, which renews all leases, would
+        # overfill the quota.
         steps += [*unsafe_release_warnings(facts), *adapt_to_leader_transfer(facts, step, due)]
     return steps
 

@@ -91,7 +91,8 @@ def stray_endpoint_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     steps = first, replace(second, role=StepPurpose.ALTERNATIVE)
     yield Finding(
         FindingLevel.AT_RISK if is_even else FindingLevel.WORKS,
-        f"no member of this cluster answers at {', '.join(facts.stray_endpoints)}, and the member list does not "
+        f"no member of this cluster answers at {', '.join(facts.stray_endpoints)}, "
+        f"and the member list does not "
         "name that address.",
         steps=steps,
     )

@@ -1,11 +1,11 @@
 """Builds the findings on single values: those that cannot be decrypted, are damaged, or are large. Pure.
 
-The count of live data has collected them in `DiagnosisFacts.value_faults`. `conclusions.py` calls `value_fault_findings` for the
-findings, and `not_examined` for what could not be checked.
+The count of live data has collected them in `DiagnosisFacts.value_faults`. `conclusions.py` calls
+`value_fault_findings` for the findings, and `not_examined` for what could not be checked.
 
 A *group* is the values of one resource with the same fault and `form`, which says how they are stored, such as
-by which key they are encrypted. Its `largest` are pairs of a size and a key. `facts.live_bytes_are_sampled` means that only
-a sample of the values was read.
+by which key they are encrypted. Its `largest` are pairs of a size and a key. `facts.live_bytes_are_sampled`
+means that only a sample of the values was read.
 """
 
 from __future__ import annotations
@@ -146,7 +146,8 @@ def value_fault_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
 def _remove_key(facts: DiagnosisFacts) -> AdviceStep:
     return AdviceStep(
         "kubectl cannot replace an object that cannot be read. Remove its key with "
-        f"`{facts.command_builder.etcdctl('del', 'KEY')}`, restart the API servers, and create the object again."
+        f"`{facts.command_builder.etcdctl('del', 'KEY')}`, restart the API servers, "
+        f"and create the object again."
     )
 
 

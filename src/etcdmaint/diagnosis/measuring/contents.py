@@ -4,10 +4,10 @@
 closer at the largest groups of objects. An `Inventory` does the reading. Each part has a deadline. What was
 read by then is kept, and what is missing is listed in `unknown`.
 
-The inventory is `estimated` if it rests on a sample, `cut_short` if its count did not end, and `has_unexplored_folders` if some
-folders of an application stayed unexplored. Its `picks` are sampled values. A *writer* is the name under which
-a client wrote, and the *leader* is the writer of the most old bytes. Objects are *disposable* if deleting them
-is known to set nothing off. *Runs* are the workflow runs of Argo or Tekton.
+The inventory is `estimated` if it rests on a sample, `cut_short` if its count did not end, and
+`has_unexplored_folders` if some folders of an application stayed unexplored. Its `picks` are sampled values. A
+*writer* is the name under which a client wrote, and the *leader* is the writer of the most old bytes. Objects
+are *disposable* if deleting them is known to set nothing off. *Runs* are the workflow runs of Argo or Tekton.
 """
 
 from __future__ import annotations
@@ -347,7 +347,8 @@ def _without_stand_ins(rows: Iterable[ObjectGroup], names: set[str]) -> tuple[Ob
 def _with_inventory(facts: DiagnosisFacts, inventory: Inventory) -> DiagnosisFacts:
     """Return the facts with the live data that the inventory has counted so far."""
     facts = evidence.with_live(facts, inventory.live, inventory.samples, inventory.live_size)
-    # A recount was cut short, so another application's folders (`non_kubernetes_prefixes`) may have more keys than are shown.
+    # A recount was cut short, so another application's folders (`non_kubernetes_prefixes`) may have more keys
+    # than are shown.
     if inventory.half_recounted:
         rows = (
             replace(each, sampled=each.resource in facts.non_kubernetes_prefixes)

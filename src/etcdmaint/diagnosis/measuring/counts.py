@@ -1,11 +1,11 @@
 """Turns the counts of keys and writes that `diagnose` has read into the inputs of its conclusions.
 
-`DiagnosisFacts` has all that is known about one etcd. An `ObjectGroup` is one row that names a cause: a *group* of objects,
-by resource, namespace and writer, with its share of the bytes or writes. An example is "secrets in namespace
-ci, written by helm: 60 %". *Live* data are the current values, and *old* revisions are the history.
+`DiagnosisFacts` has all that is known about one etcd. An `ObjectGroup` is one row that names a cause: a *group*
+of objects, by resource, namespace and writer, with its share of the bytes or writes. An example is "secrets in
+namespace ci, written by helm: 60 %". *Live* data are the current values, and *old* revisions are the history.
 
-`examination.py` reads a running etcd, and `file_examination.py` a database file. Both build their `DiagnosisFacts` with
-these functions, and `conclusions.py` derives the findings. No I/O is done here.
+`examination.py` reads a running etcd, and `file_examination.py` a database file. Both build their
+`DiagnosisFacts` with these functions, and `conclusions.py` derives the findings. No I/O is done here.
 """
 
 from __future__ import annotations
@@ -70,8 +70,8 @@ def with_live(
       from its sample, which has the exact number of objects.
     - `size`: the bytes that all live data takes of the file. Values share pages, so a counted group gets a
       proportional part: if 800 MB of values take 1,000 MB, a group of 200 MB is shown with 250 MB.
-    - `by_namespace`: whether to fill `DiagnosisFacts.stored`. That can have thousands of rows, which only the treemap
-      shows.
+    - `by_namespace`: whether to fill `DiagnosisFacts.stored`. That can have thousands of rows, which
+      only the treemap shows.
     """
     total = size.likely if size else live.bytes
 
@@ -181,7 +181,8 @@ def _row_of_sample(sample: ResourceSample, live_bytes: int) -> ObjectGroup:
     the same rule.
     """
     group = sample.group if sample.share > 0.5 else sample.group._replace(by="")
-    # The bytes in the main namespace. If they are not known, go by its share of the objects (`values_in_namespace`).
+    # The bytes in the main namespace. If they are not known, go by its share of the objects
+    # (`values_in_namespace`).
     namespace_bytes = (
         sample.namespace_bytes or sample.bytes * sample.values_in_namespace // sample.values
     )

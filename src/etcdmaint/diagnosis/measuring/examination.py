@@ -2,8 +2,8 @@
 
 The command `diagnose` first takes a *survey*: every member's status and /metrics. `Examination.facts` then
 measures what one member stores, watches the writes for some seconds, and runs the health checks on the result.
-A measurement that fails or takes too long is listed in `DiagnosisFacts.unknown`, and the others go on. `conclusions.py`
-turns the facts into findings.
+A measurement that fails or takes too long is listed in `DiagnosisFacts.unknown`, and the others go on.
+`conclusions.py` turns the facts into findings.
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE. *Quota protection* compacts
 early, and rescues by itself. A *brake* makes the API server deny new objects of one resource for a while. A

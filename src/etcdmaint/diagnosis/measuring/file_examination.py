@@ -4,8 +4,9 @@ This serves `diagnose --file`, and a host whose member does not answer. The file
 need no sample. `examination.py` does the same for a running etcd.
 
 *Live* data are the current values, and `picks` a sample of them. A *group* is objects of one resource. Its
-`kin` is the subgroup that shares an owner, a finished phase or a name prefix, and its `workflow_runs` are the workflow
-runs of Argo or Tekton behind it. Objects are *disposable* if deleting them is known to set nothing off.
+`kin` is the subgroup that shares an owner, a finished phase or a name prefix, and its `workflow_runs`
+are the workflow runs of Argo or Tekton behind it.
+Objects are *disposable* if deleting them is known to set nothing off.
 
 A *frame* is a compressed value. `file` is the database, and `files` what is known of the member's files around
 it, such as its write-ahead log. `file.fault()` describes the missing or damaged pages that reading has met.
@@ -57,7 +58,10 @@ def facts_of_file(
     *,
     by_namespace: bool,
 ) -> DiagnosisFacts:
-    """Read a file whole, with every bucket. `by_namespace` fills `DiagnosisFacts.stored`. Raises InvalidInput."""
+    """Read a file whole, with every bucket. `by_namespace` fills `DiagnosisFacts.stored`.
+
+    Raises InvalidInput.
+    """
     keyspace = object_reader.keyspace
     live_usage = SpaceByOwner(object_reader)
     footprint = Footprint()

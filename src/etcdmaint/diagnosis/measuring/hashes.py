@@ -103,11 +103,13 @@ class _Hasher:
         size = status.db_size_in_use if status else 0
         full = observation.is_full
         expected, budget = await TurnHistory(self._lock).estimate(member_id, size, full=full)
-        # `budget` is how long a member may be blocked. It must be 1.5 times (`DURATION_SAFETY_FACTOR`) the expected time.
+        # `budget` is how long a member may be blocked.
+        # It must be 1.5 times (`DURATION_SAFETY_FACTOR`) the expected time.
         if budget.seconds is not None and DURATION_SAFETY_FACTOR * expected > budget.seconds:
             raise ClusterNotHealthy(
                 "TurnTooLong",
-                f"{observation.name(member_id)} may need {rough_duration(DURATION_SAFETY_FACTOR * expected)} for its "
+                f"{observation.name(member_id)} may need "
+                f"{rough_duration(DURATION_SAFETY_FACTOR * expected)} for its "
                 f"checksum, and {budget.source} allows {rough_duration(budget.seconds)}; "
                 f"{self._view.target.setting_names.max_turn} sets another limit",
             )

@@ -55,8 +55,8 @@ class Inventory:
     - `live_size`: the range of bytes that they take of the file.
     - `samples`: the resources that were only sampled.
     - `value_sample`: some values, from which to learn what the largest objects have in common.
-    - `cut_short`: whether the count has not ended. `has_unexplored_folders`: whether it has left folders of an application
-      unexplored. In both cases, `live_size` reaches up to the size in use.
+    - `cut_short`: whether the count has not ended. `has_unexplored_folders`: whether it has left folders of an
+      application unexplored. In both cases, `live_size` reaches up to the size in use.
 
     `count_old` fills these:
 
@@ -177,7 +177,10 @@ class Inventory:
         self.estimated = self.value_sample.is_from_few_key_ranges = True
 
     def _set_live_size(self, footprint: Footprint, sampled: Iterable[ResourceSample]) -> None:
-        """Set `live_size` and `has_unexplored_folders`. The values of folders that the sample has missed may be of any size."""
+        """Set `live_size` and `has_unexplored_folders`.
+
+        The values of folders that the sample has missed may be of any size.
+        """
         self.live_size = footprint.estimate()
         mixed = self._sampling.ranges_with_mixed_folders
         self.has_unexplored_folders = any(each.span in mixed for each in sampled)

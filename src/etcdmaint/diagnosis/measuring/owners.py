@@ -4,9 +4,9 @@ The runs are those of Argo or Tekton, and can be owned by further runs. So `cont
 `file_examination.py` (for a file) repeat three steps: `unread_runs`, read those, and `with_runs`. An *outline*
 is the few fields of an object that a diagnosis needs.
 
-A group's `workflow_runs.unread_runs` are the owners that still have to be read. A resource with a "/" has the prefix of
-another cluster in this etcd. `facts.largest_groups`, `most_written_groups` and `most_history_groups` are the groups with the most live data,
-present writes and old revisions.
+A group's `workflow_runs.unread_runs` are the owners that still have to be read. A resource with a "/"
+has the prefix of another cluster in this etcd. `facts.largest_groups`, `most_written_groups` and
+`most_history_groups` are the groups with the most live data, present writes and old revisions.
 """
 
 from __future__ import annotations

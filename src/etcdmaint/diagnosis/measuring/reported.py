@@ -81,7 +81,8 @@ def _with_incident(facts: DiagnosisFacts, incident: Incident, ago: float) -> Dia
     if incident.type == IncidentType.EARLY_COMPACTION:
         facts = replace(facts, seconds_since_early_compaction=ago)
     # A rescue drops the history that names its writer.
-    # `most_history_groups` has the writers that the diagnosis has found, and `history_bytes` is None if it could not count.
+    # `most_history_groups` has the writers that the diagnosis has found, and `history_bytes` is None if it
+    # could not count.
     is_missing = not facts.most_history_groups and (
         facts.history_bytes is None or facts.sign_of_running_rescue
     )

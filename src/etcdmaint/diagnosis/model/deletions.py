@@ -1,8 +1,8 @@
 """Distinguishes the old revisions that a deletion has left from those that a writer has left. Pure.
 
 After a clean-up, the history is full of objects that their writer stored long ago. A diagnosis must not advise
-stopping that writer. `measuring/inventory.py` feeds a `DeletionHistory` while it samples, and `is_left_by_deletion` then
-judges each sampled revision.
+stopping that writer. `measuring/inventory.py` feeds a `DeletionHistory` while it samples, and
+`is_left_by_deletion` then judges each sampled revision.
 """
 
 from __future__ import annotations

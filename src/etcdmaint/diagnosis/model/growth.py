@@ -20,8 +20,8 @@ NOISE_BYTES = 64 << 10
 class MemberGrowth:
     """The bytes that the `file` and its pages `in_use` have gained in so many `seconds`.
 
-    `seconds_until_full`: the seconds until either reaches the quota, at that rate. `is_sending_snapshot`: whether one is being
-    read from the member; None if its /metrics does not tell.
+    `seconds_until_full`: the seconds until either reaches the quota, at that rate. `is_sending_snapshot`:
+    whether one is being read from the member; None if its /metrics does not tell.
     """
 
     seconds: float = 0.0

@@ -10,7 +10,8 @@ both ends of that range gets a deadline.
 
 A *round* is one scheduled compaction. kube-apiservers *elect* who makes it by writing the revision into the key
 compact_rev_key. So `report.history.key_version` counts their rounds, and `key_revision` is the latest one's
-revision. An `WriteActivity` (`activity`) is the watched writes, and its `count_to_rate_factor` turns a count into a rate a second.
+revision. An `WriteActivity` (`activity`) is the watched writes, and its `count_to_rate_factor` turns a count
+into a rate a second.
 
 `report.history.kept` is a number of revisions, while `GrowthRates.kept` is the retention.
 """
@@ -113,7 +114,8 @@ class GrowthSigns:
 class RetentionEstimate:
     """The seconds of history that etcd holds just before a compaction, at `least` and at `most`.
 
-    `description` is the end of a sentence on the observed compactions. `is_regular` says whether they show an interval.
+    `description` is the end of a sentence on the observed compactions.
+    `is_regular` says whether they show an interval.
     """
 
     least: float
@@ -127,7 +129,8 @@ class GrowthRates:
     """The growth rates of an etcd, as the arguments of `seconds_until_full`.
 
     - `bytes_until_full`: the bytes until the quota or the volume is full.
-    - `live_bytes_per_second` and `history_bytes_per_second`: the bytes a second of lasting new keys, and of old revisions.
+    - `live_bytes_per_second` and `history_bytes_per_second`: the bytes a second of lasting new keys, and of old
+      revisions.
     - `history_bytes`: the bytes of old revisions that are in the file already.
     - `retention`: the retention.
     - `mean_bytes_per_second`: the mean bytes a second since etcd started.
@@ -159,7 +162,10 @@ class GrowthRates:
         """Describe the growth of history and the observed compactions, for a person."""
         rate = f"{format_size(round(self.history_bytes_per_second))} a second"
         subject = "The size in use" if self.is_unexplained else "History"
-        return f"{subject} grows by {rate}{', far more than usual' * self.is_burst}, and {self.retention.description}."
+        return (
+            f"{subject} grows by {rate}{', far more than usual' * self.is_burst}, "
+            f"and {self.retention.description}."
+        )
 
 
 def estimate_growth_rates(

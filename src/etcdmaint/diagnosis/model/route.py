@@ -1,8 +1,8 @@
 """Adds to each advised command the flags that lead it to the right cluster. Pure.
 
 A pasted command could otherwise reach whatever cluster is the terminal's default. `Facts.route` builds the
-`CommandBuilder`. There can be two Kubernetes clusters: the *guest* stores its objects in this etcd, and the *host* has
-the EtcdConnection or etcd's Pods.
+`CommandBuilder`. There can be two Kubernetes clusters: the *guest* stores its objects in this etcd,
+and the *host* has the EtcdConnection or etcd's Pods.
 
 Each method takes a command's words, and quotes them, because they can come from stored objects.
 

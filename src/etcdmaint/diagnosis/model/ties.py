@@ -4,8 +4,8 @@ The writer of an object is the field manager with the latest time, but that time
 Managers that wrote in the same second are *tied*: the write may be of either. A *group* is one writer's writes
 to one resource in one namespace. `analysis/top_writers.py` adds the results to each group that it reports.
 
-`kin` is a subgroup of objects that share something, and an `deletion_metadata` the few fields of an object that a
-diagnosis needs.
+`kin` is a subgroup of objects that share something, and an `deletion_metadata` the few fields of an
+object that a diagnosis needs.
 """
 
 from __future__ import annotations

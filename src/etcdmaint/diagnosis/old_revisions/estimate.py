@@ -5,8 +5,8 @@ key (`live_keys.py`) or to a deleted key (`deleted_keys.py`). A *round* samples 
 draws anew, so their spread shows how far their mean can be off.
 
 The *leader* is the writer with the most bytes of old revisions, and has nothing to do with raft. `live.sampled`
-lists the resources of which only some live keys are known. `link.time_limit_for` lengthens a time limit for a distant
-member.
+lists the resources of which only some live keys are known. `link.time_limit_for` lengthens a time
+limit for a distant member.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Makes the steps of all findings fit together, as the last stage of `conclusions.findings_of`. Pure.
 
 Each finding has chosen its steps without knowing the others. The rules here remove duplicates, reorder, and add
-warnings. They go by a step's `StepEffect` and `StepPurpose`, never by its text. An `StepGroup` is a step together with its
-warnings, notes, sequels and alternatives.
+warnings. They go by a step's `StepEffect` and `StepPurpose`, never by its text. An `StepGroup` is a step
+together with its warnings, notes, sequels and alternatives.
 """
 
 from __future__ import annotations

@@ -7,14 +7,16 @@ that fills etcd. A *ticket* is the key that replaces the lock while etcd refuses
 
 The rules ask a `SpaceAnalysis` of the fullest member:
 
-- `nospace_armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota, which raises the finding.
+- `nospace_armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota, which
+  raises the finding.
 - `contents_are_known`: enough was read to know what the file contains.
 - `excess`: the largest group of objects, if there is certainly too much live data.
 - `reclaiming_suffices`: a compaction and a defragmentation end the finding. `rescue_suffices`: they certainly
   get below 90 % of the quota, where NOSPACE can be disarmed.
 - The part `SURPLUS` is the pages in use that another member does not need for the same data.
 
-`facts.file` is set if a database file was read, and `facts.is_stopped_members_file` if that is a stopped member's own.
+`facts.file` is set if a database file was read, and `facts.is_stopped_members_file` if that is a
+stopped member's own.
 """
 
 from __future__ import annotations
@@ -101,7 +103,8 @@ def cause_of(space: SpaceAnalysis) -> SpaceCause:
     growing = space.facts.most_written_groups
     is_of_present_writes = cause.evidence is growing
     cause = replace(cause, evidence=writers.worth_naming(cause.evidence))
-    # `writers_must_stop`: the watched writes fill etcd soon. `most_written_groups` has their groups, the largest first.
+    # `writers_must_stop`: the watched writes fill etcd soon.
+    # `most_written_groups` has their groups, the largest first.
     if not (space.writers_must_stop and growing) or is_of_present_writes:
         return cause
     already_named = cause.evidence[:1] if writers.describe_main_source(cause.evidence, "in") else ()
@@ -160,7 +163,8 @@ def _present_writer(space: SpaceAnalysis) -> SpaceCause | None:
 
 def _reported_writer(space: SpaceAnalysis) -> SpaceCause | None:
     """Blame the flood that the operator reports, while etcd still has room."""
-    # `reported_flood_groups` is the source that the operator names, and `flooded_groups` the stored groups that match it.
+    # `reported_flood_groups` is the source that the operator names, and `flooded_groups` the stored groups that
+    # match it.
     if space.nospace_armed or space.is_nearly_full or not space.facts.only_operator_sees_flood:
         return None
     return SpaceCause(
@@ -271,7 +275,10 @@ def _part_in_words(space: SpaceAnalysis, evidence: tuple[ObjectGroup, ...]) -> s
         and space.bytes_by_part[LIVE] > space.bytes_by_part[FREE]
     ):
         # Free pages name nobody, and whoever wrote the rest may go on after the rescue.
-        return f"{FREE}. Most of the rest is live data{writers.describe_main_source(facts.largest_groups, 'in')}."
+        return (
+            f"{FREE}. Most of the rest is live "
+            f"data{writers.describe_main_source(facts.largest_groups, 'in')}."
+        )
     # `groups_to_purge` gives two groups only for finished Pods and their owners, in this order.
     if part == LIVE and evidence and len(pair := groups_to_purge(facts, evidence[0])) > 1:
         where = f" in namespace {pair[0].namespace}" if pair[0].namespace else ""

@@ -1,14 +1,16 @@
 """Builds the steps for a full member that does not answer, on a host whose installer is known. Pure.
 
-`space.py` calls `steps_for_stopped_member`, with facts that were read from the member's file. The *installer* is what has set
-etcd up, such as kubeadm or k3s. Its *server* is a service that starts etcd, as k3s and RKE2 have.
+`space.py` calls `steps_for_stopped_member`, with facts that were read from the member's file. The *installer*
+is what has set etcd up, such as kubeadm or k3s.
+Its *server* is a service that starts etcd, as k3s and RKE2 have.
 
 etcd starts while it is full, so its plan is that of a running one. Such a server does not start. It gets a
 larger quota first, which needs no other program. The alternative is to run a plain etcd and to *rescue* that:
 to compact it, defragment it, and disarm NOSPACE.
 
-`space` is the analysis of that file. Its `excess_live_group` is the largest group of objects, if there is too much live
-data. Its `rescue_suffices` if a compaction and a defragmentation certainly leave enough room to disarm NOSPACE.
+`space` is the analysis of that file. Its `excess_live_group` is the largest group of objects, if there
+is too much live data. Its `rescue_suffices` if a compaction and a defragmentation certainly leave enough room
+to disarm NOSPACE.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Orders the steps of all findings into one numbered plan, which the reports of `diagnose` print. Pure.
 
-The `StepPurpose` of a step decides its position, and whether it is shown only among the details. A step that several
-findings advise is written once. No step's text is changed. An `StepGroup` is a step together with its warnings,
-notes, sequels and alternatives.
+The `StepPurpose` of a step decides its position, and whether it is shown only among the details. A
+step that several findings advise is written once. No step's text is changed. An `StepGroup` is a step together
+with its warnings, notes, sequels and alternatives.
 
-A finding is *urgent* unless it has one of the `CALM_STATES`. The roles `IMMEDIATE_PURPOSES` are preparation, cure and
-follow-up. A step has a `call` if it runs a command of etcdmaint that changes something.
+A finding is *urgent* unless it has one of the `CALM_STATES`. The roles `IMMEDIATE_PURPOSES` are
+preparation, cure and follow-up. A step has a `call` if it runs a command of etcdmaint that changes something.
 """
 
 from __future__ import annotations
@@ -128,7 +128,8 @@ def _main_findings(findings: Sequence[Finding]) -> list[Finding]:
     steps_of_same_state = (
         step for each in best[:1] if each.state is first.state for step in each.steps
     )
-    # The first finding may only report a failed `check`, which a warning of the best one repeats (`repeats_check`).
+    # The first finding may only report a failed `check`, which a warning of the best one repeats
+    # (`repeats_check`).
     if first.check and any(step.repeats_check is first.check for step in steps_of_same_state):
         return best[:1]  # Its warning says what the first one does.
     return [each for each in findings if each is first or each in best[:1]]

@@ -3,10 +3,11 @@
 A compaction turns old revisions (the *history*) into free pages, and a defragmentation gives free pages back to
 the disk. `space_steps.py` calls `reclaim_steps`.
 
-`space` is the analysis of the fullest member. Its `bytes_by_part` are the bytes of old revisions (`OLD`), free pages
-and so on, and are known if it `contents_are_known`. Its `reclaiming_suffices` if the two commands make enough room. Its
-`excess_live_group` is the largest group of objects, if there is too much live data. `facts.unreachable_voters` are the voters that do
-not answer.
+`space` is the analysis of the fullest member. Its `bytes_by_part` are the bytes of old revisions
+(`OLD`), free pages and so on, and are known if it `contents_are_known`. Its `reclaiming_suffices` if the two
+commands make enough room. Its `excess_live_group` is the largest group of objects, if there is too
+much live data.
+`facts.unreachable_voters` are the voters that do not answer.
 """
 
 from __future__ import annotations

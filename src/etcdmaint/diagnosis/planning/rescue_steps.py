@@ -5,12 +5,14 @@ these steps to the finding on space.
 
 These fields of the `DiagnosisFacts` decide the steps:
 
-- `unreachable_voters`: the voters that do not answer. `accept_down`: the flags to go on without them; empty if one is known
-  to run, or if half of the voters are missing.
-- `just_restarted_members` and `statefulset`: members have just restarted, or run in Pods. A missing one may then come back.
-- `file`: a database file was read instead of a running etcd. `is_stopped_members_file`: it is a stopped member's own.
-- `protection_is_on_hold`: quota protection is *on hold*: it leaves NOSPACE armed, because the members lack room for more raft
-  log.
+- `unreachable_voters`: the voters that do not answer. `accept_down`: the flags to go on without them; empty if
+  one is known to run, or if half of the voters are missing.
+- `just_restarted_members` and `statefulset`: members have just restarted, or run in Pods.
+  A missing one may then come back.
+- `file`: a database file was read instead of a running etcd.
+  `is_stopped_members_file`: it is a stopped member's own.
+- `protection_is_on_hold`: quota protection is *on hold*: it leaves NOSPACE armed, because the members lack room
+  for more raft log.
 - `raised_quota`: the quota that an earlier step of the plan sets.
 """
 
@@ -152,7 +154,8 @@ def _plain_etcd(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
         yield AdviceStep(
             f"Start a majority of the members. {lead} If yours does, on each member's host, stop the "
             "application, and back up etcd's data directory DIR. As root, start a plain etcd of the same "
-            f"minor release with `{offline_commands.start_command('FLAGS')}`. FLAGS are that member's name, URLs, "
+            f"minor release with `{offline_commands.start_command('FLAGS')}`. "
+            f"FLAGS are that member's name, URLs, "
             f"certificates and {quota}.",
             effect=StepEffect.RESTORES_MEMBER,
         )

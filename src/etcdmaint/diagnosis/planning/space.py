@@ -1,7 +1,7 @@
 """Builds the finding that etcd is full, or soon will be. Pure.
 
-`conclusions.py` calls `space_findings`. This file chooses the state and the summary. What takes the space decides what
-helps: `planning/causes.py` finds the cause, and `planning/space_steps.py` the steps.
+`conclusions.py` calls `space_findings`. This file chooses the state and the summary. What takes the
+space decides what helps: `planning/causes.py` finds the cause, and `planning/space_steps.py` the steps.
 
 A *rescue* compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* compacts early, and rescues
 by itself. A *flood* is a stream of new objects that fills etcd.
@@ -9,14 +9,16 @@ by itself. A *flood* is a stream of new objects that fills etcd.
 The rules ask a `SpaceAnalysis` of the fullest member:
 
 - `armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota.
-- `seconds_left`: until etcd may be full; infinite if that is not expected. `facts.seconds_until_full` is set only if that
-  time is certain enough to state, and `facts.forecast_basis` names its source.
-- `history_is_filling_etcd`: etcd would last much longer without the old revisions (*history*) of the present writes.
-- `growth_has_just_begun`: etcd is under a tenth full, with over an hour left, and only seconds of writes suggest a
-  risk.
+- `seconds_left`: until etcd may be full; infinite if that is not expected. `facts.seconds_until_full` is set
+  only if that time is certain enough to state, and `facts.forecast_basis` names its source.
+- `history_is_filling_etcd`: etcd would last much longer without the old revisions (*history*) of the
+  present writes.
+- `growth_has_just_begun`: etcd is under a tenth full, with over an hour left, and only seconds of
+  writes suggest a risk.
 
-`facts.is_stopped_members_file` means that a stopped member's own file was read. `facts.protection_is_on_hold` means that quota protection is
-*on hold*: it leaves NOSPACE armed, because the members have no room for more raft log.
+`facts.is_stopped_members_file` means that a stopped member's own file was read. `facts.protection_is_on_hold`
+means that quota protection is *on hold*: it leaves NOSPACE armed, because the members have no room for
+more raft log.
 """
 
 from __future__ import annotations

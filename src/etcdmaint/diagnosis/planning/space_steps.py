@@ -1,25 +1,28 @@
 """Builds the steps of the finding on space: stop the writer, remove the cause, make room, prevent it. Pure.
 
-`space.py` calls `steps_under_nospace` under the alarm NOSPACE, and `steps_while_writable` before it. The order in which a
-person sees the steps follows from their `StepPurpose`: a cure comes before a follow-up, and that before prevention. So
-most rules here only choose a role.
+`space.py` calls `steps_under_nospace` under the alarm NOSPACE, and `steps_while_writable` before it. The order
+in which a person sees the steps follows from their `StepPurpose`: a cure comes before a follow-up, and that
+before prevention. So most rules here only choose a role.
 
 A *rescue* compacts, defragments, and disarms NOSPACE. A *flood* is a stream of new objects that fills etcd, and
 a *brake* makes the API server deny them for a while. *Quota protection* compacts early, and rescues by itself.
 
-`facts.protection_is_on_hold` means that quota protection is *on hold*: it leaves NOSPACE armed, because more writes would add
-more raft log than the members have disk or memory for.
+`facts.protection_is_on_hold` means that quota protection is *on hold*: it leaves NOSPACE armed, because more
+writes would add more raft log than the members have disk or memory for.
 
 The rules ask a `SpaceAnalysis` of the fullest member:
 
-- `seconds_left`: until etcd is full; infinite if that is not expected. `history_is_filling_etcd`: it would last much
-  longer without the old revisions (the *history*) that the present writes leave.
-- `writers_must_stop`: the watched writes fill etcd so soon that they must stop. `facts.most_written_groups` has their groups.
-- `reported_flood_groups`: the source of a flood that the operator sees. `facts.only_operator_sees_flood`: only the operator sees it.
+- `seconds_left`: until etcd is full; infinite if that is not expected. `history_is_filling_etcd`: it
+  would last much longer without the old revisions (the *history*) that the present writes leave.
+- `writers_must_stop`: the watched writes fill etcd so soon that they must stop.
+  `facts.most_written_groups` has their groups.
+- `reported_flood_groups`: the source of a flood that the operator sees.
+  `facts.only_operator_sees_flood`: only the operator sees it.
 - `excess_live_group`: the largest group of objects, if there is certainly too much live data.
 - `reclaiming_suffices`: a compaction and a defragmentation make enough room.
 
-`facts.growth_rates` has the growth rates, and `facts.seconds_until_full` the time left if it is certain enough to state.
+`facts.growth_rates` has the growth rates, and `facts.seconds_until_full` the time left if it is certain enough
+to state.
 """
 
 from __future__ import annotations

@@ -6,10 +6,13 @@ modules of `planning/` add the steps. The `cause` is the group of objects that g
 
 `facts.has_brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
 that `lacks_user` would be too wide without the writer's user name, so its command has the placeholder USER.
-`scope.with_user_placeholder` puts that in. `scope.is_exempt` means that the policy never denies this resource or namespace.
+`scope.with_user_placeholder` puts that in. `scope.is_exempt` means that the policy never denies this resource
+or namespace.
 
-`command_builder.command_for_stored_cluster` words a command for the Kubernetes cluster that stores its objects in this etcd.
-`command_builder.identity` says whether the user's kubeconfig leads there. A step gets it as `kubeconfig_identity`, for a warning.
+`command_builder.command_for_stored_cluster` words a command for the Kubernetes cluster that stores its objects
+in this etcd.
+`command_builder.identity` says whether the user's kubeconfig leads there.
+A step gets it as `kubeconfig_identity`, for a warning.
 """
 
 from __future__ import annotations
@@ -134,7 +137,8 @@ def _scope_of(facts: DiagnosisFacts, cause: ObjectGroup) -> BrakeScope | None:
 
     The cause must be Kubernetes objects of this cluster, and have over half of what was counted.
     """
-    # `non_kubernetes_prefixes` are another application's keys. A "/" follows the prefix of another cluster in this etcd.
+    # `non_kubernetes_prefixes` are another application's keys.
+    # A "/" follows the prefix of another cluster in this etcd.
     # "(" begins a label such as "(others)". A name that begins with "-" would be a flag in the command.
     is_object = not (
         cause.resource in facts.non_kubernetes_prefixes

@@ -6,13 +6,14 @@ etcdmaint's service that compacts early, and rescues a full etcd.
 
 No setting is advised where it is known to be on already, and no retention that is longer than the present one.
 
-`facts.growth_rates` has the measured growth: `live_bytes_per_second` and `history_bytes_per_second` in bytes a second, and `retention`, the range of
-seconds of history that etcd keeps at its peak. `retention.is_regular` means that compactions show an interval, and
-`is_burst` that the writes have recently risen to over three times their mean. `facts.file` is set if a database
-file was read instead of a running etcd, and `facts.members_with_sizes` are the members that have reported their sizes.
+`facts.growth_rates` has the measured growth: `live_bytes_per_second` and `history_bytes_per_second` in bytes a
+second, and `retention`, the range of seconds of history that etcd keeps at its peak. `retention.is_regular`
+means that compactions show an interval, and `is_burst` that the writes have recently risen to over three times
+their mean. `facts.file` is set if a database file was read instead of a running etcd, and
+`facts.members_with_sizes` are the members that have reported their sizes.
 
-`db_sizes_and_quotas` gives each member's file size and quota, where known. `shared_quota` is the largest of those quotas
-that is plausible. An *installer* is what has set etcd up on its host, such as RKE2.
+`db_sizes_and_quotas` gives each member's file size and quota, where known. `shared_quota` is the largest of
+those quotas that is plausible. An *installer* is what has set etcd up on its host, such as RKE2.
 """
 
 from __future__ import annotations

@@ -1,11 +1,12 @@
 """Builds the steps that advise a defragmentation, with the flags that this etcd needs. Pure.
 
 `defrag` normally transfers leadership before it defragments the leader. A new leader gives every lease its
-whole time again, so keys that would have expired, such as Events, pile up. `adapt_to_leader_transfer` changes the advice
-where the quota has no room for that.
+whole time again, so keys that would have expired, such as Events, pile up. `adapt_to_leader_transfer` changes
+the advice where the quota has no room for that.
 
-A `DefragRule` selects the members to defragment, by their sizes or names. The *due* members are those that should
-shrink. `facts.growth_rates` has the growth rates, and `retention`, the seconds of old revisions (*history*) that etcd keeps.
+A `DefragRule` selects the members to defragment, by their sizes or names. The *due* members are those
+that should shrink. `facts.growth_rates` has the growth rates, and `retention`, the seconds of old
+revisions (*history*) that etcd keeps.
 """
 
 from __future__ import annotations

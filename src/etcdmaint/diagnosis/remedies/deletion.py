@@ -1,14 +1,15 @@
 """Advises how to make room for too much live data: by a deletion, or by a larger quota. Pure.
 
-`planning/causes.py` calls `steps_against_excess_live_data`. A *group* is an `ObjectGroup`: objects of one resource that take
-much space. Objects are *disposable* if deleting them is known to set nothing off. This file decides what comes
-first, and what a full etcd refuses. `purge_steps.py` words the deletion itself.
+`planning/causes.py` calls `steps_against_excess_live_data`. A *group* is an `ObjectGroup`: objects of one
+resource that take much space. Objects are *disposable* if deleting them is known to set nothing off. This file
+decides what comes first, and what a full etcd refuses. `purge_steps.py` words the deletion itself.
 
 A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
 
-A group's `subgroup` is the subgroup with most of its bytes. Its objects may share an `owner`, or the `finished_phases` in
-which they have finished. `facts.undeletable` is set if the largest group waits for a finalizer, or has lost its
-CustomResourceDefinition. `facts.is_stopped_members_file` means that a stopped member's file was read.
+A group's `subgroup` is the subgroup with most of its bytes. Its objects may share an `owner`, or the
+`finished_phases` in which they have finished. `facts.undeletable` is set if the largest group waits for a
+finalizer, or has lost its CustomResourceDefinition.
+`facts.is_stopped_members_file` means that a stopped member's file was read.
 """
 
 from __future__ import annotations

@@ -4,12 +4,14 @@
 resource that take much space. Objects are *disposable* if deleting them is known to set nothing off. A step's
 words and its command both follow from one `Selection`, so they cannot disagree.
 
-A group's `subgroup` is the subgroup with most of its bytes, such as the objects of one owner. Its `purge_sample` is what
-a sample has shown: how much is disposable, and the main `objection` against the rest. `disposable_kind_of` gives the
-group's row in the table of kinds that can be disposable, or None. `groups_to_purge` gives the group itself, or what
-is purged instead: its owners, or finished Pods and then their owners.
+A group's `subgroup` is the subgroup with most of its bytes, such as the objects of one owner. Its
+`purge_sample` is what a sample has shown: how much is disposable, and the main `objection` against the rest.
+`disposable_kind_of` gives the group's row in the table of kinds that can be disposable, or None.
+`groups_to_purge` gives the group itself, or what is purged instead: its owners, or finished Pods and
+then their owners.
 
-A step's `expected_bytes_gained` is the bytes that it is expected to free. One with the role SEQUEL continues the step before it.
+A step's `expected_bytes_gained` is the bytes that it is expected to free.
+One with the role SEQUEL continues the step before it.
 """
 
 from __future__ import annotations

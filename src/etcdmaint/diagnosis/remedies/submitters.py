@@ -40,7 +40,10 @@ def runaways_of(group: ObjectGroup) -> list[str]:
 
 
 def runs_to_blame_on_submitter(group: ObjectGroup) -> WorkflowRuns | None:
-    """Return `workflow_runs_of`, or None if a few runs are the cause. To stop their submitter would not end that."""
+    """Return `workflow_runs_of`, or None if a few runs are the cause.
+
+    To stop their submitter would not end that.
+    """
     kin = group.subgroup
     # `subgroup` is the subgroup with most of the bytes. If one run owns that, this run is the cause.
     has_one_owner = kin and is_workflow_run(kin.owner_api_group, kin.owner.partition("/")[0])

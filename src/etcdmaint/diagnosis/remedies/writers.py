@@ -11,16 +11,18 @@ A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE, 
 
 A sample of its objects can add these to a group:
 
-- `subgroup`: the *subgroup* with most of its bytes. Its objects share an `owner`, a name `name_prefix`, or the `finished_phases`
-  in which they have finished, such as Failed. `subgroup.of("pods")` describes them in words.
-- `workflow_runs`: the workflow runs of Argo or Tekton that the objects are or belong to. If a few single runs cause the
-  writes, they are *runaways*. Otherwise (`runs_to_blame_on_submitter`) the cause is their *submitter*, which creates them.
+- `subgroup`: the *subgroup* with most of its bytes. Its objects share an `owner`, a name `name_prefix`, or the
+  `finished_phases` in which they have finished, such as Failed. `subgroup.of("pods")` describes them in words.
+- `workflow_runs`: the workflow runs of Argo or Tekton that the objects are or belong to. If a few
+  single runs cause the writes, they are *runaways*. Otherwise (`runs_to_blame_on_submitter`) the cause is their
+  *submitter*, which creates them.
 - `other_writers`: those that often wrote in the same second, so that the writes may be theirs.
 
 A group's `writer_names` names its `writer` and its `other_writers`, joined by "or".
 
-`facts.most_written_groups` are the groups that write the most bytes now, and `facts.most_history_groups` those with the most old
-revisions (*history*). `facts.writes_are_mostly_updates` says that most of the present writes replace values.
+`facts.most_written_groups` are the groups that write the most bytes now, and `facts.most_history_groups` those
+with the most old revisions (*history*). `facts.writes_are_mostly_updates` says that most of the present writes
+replace values.
 """
 
 from __future__ import annotations
@@ -212,7 +214,10 @@ def _stop_workload(facts: DiagnosisFacts, group: ObjectGroup, otherwise: str) ->
     if not (kin and kin.owner):
         objects = f"the {kin.describe(plural)}" if kin else group.location
         if plural not in ("pods", "events"):
-            return f"End what makes {group.writer_names} write {objects}, {otherwise} Leave {group.writer_names} running."
+            return (
+                f"End what makes {group.writer_names} write {objects}, "
+                f"{otherwise} Leave {group.writer_names} running."
+            )
         return f"Mend or slow down the workload behind {objects}, {otherwise} {leave}"
     owner = kin.owner + (f" in namespace {kin.namespace}" if kin.namespace else "")
     if rewrites and not kin.finished_phases:
@@ -327,9 +332,9 @@ def stop_while_full(
 ) -> Iterator[AdviceStep]:
     """Yield the step that stops a writer under NOSPACE, before the rescue lets it write again.
 
-    That needs a named client that need not run (`name_stoppable_clients`). If a person has to search for the writer first,
-    the step follows the rescue, so as not to delay that. The workload behind a writer that has to run is
-    stopped right after the rescue.
+    That needs a named client that need not run (`name_stoppable_clients`). If a person has to search for the
+    writer first, the step follows the rescue, so as not to delay that. The workload behind a writer
+    that has to run is stopped right after the rescue.
     """
     if text := _advice_after_rescue(facts, evidence[:1]):
         yield AdviceStep(text, effect=StepEffect.STOPS_WRITER)
@@ -432,7 +437,8 @@ def absorbed_history_finding(facts: DiagnosisFacts, member: MemberReport) -> Fin
     # minutes later. An older compaction therefore does not prove that it still works. So allow HISTORY_SECONDS
     # (ten minutes) of delay, and require that the history written in the rest of `ago` fits the quota.
     is_recent = (ago - USUAL_HISTORY_SECONDS) * pace.history_bytes_per_second < (member.quota or 0)
-    # `seconds_until_full` takes the seconds of history that are kept. With all, etcd is full in an hour; with none, not.
+    # `seconds_until_full` takes the seconds of history that are kept.
+    # With all, etcd is full in an hour; with none, not.
     is_history = pace.seconds_until_full(math.inf) < HOUR < pace.seconds_until_full(0)
     if (
         facts.alarms

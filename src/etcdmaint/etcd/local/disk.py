@@ -28,9 +28,11 @@ _SIZE_TOLERANCE = 0.1
 
 @dataclass(frozen=True, slots=True)
 class MeasuredDisk:
-    """The measured volume of a member's file, in bytes. `wal_bytes` is 0 if the write-ahead log is on another one.
+    """The measured volume of a member's file, in bytes.
+    `wal_bytes` is 0 if the write-ahead log is on another one.
 
-    `failed_defrag_copies` are the copies of defragmentations that have failed, by their paths as the member sees them.
+    `failed_defrag_copies` are the copies of defragmentations that have failed, by their paths as the
+    member sees them.
     """
 
     free_bytes: int

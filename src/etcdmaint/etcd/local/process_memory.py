@@ -17,7 +17,9 @@ _NO_LIMIT = 1 << 62
 
 @dataclass(frozen=True, slots=True)
 class CgroupLimit:
-    """The memory limit of a cgroup, and what its processes have `unreclaimable_bytes` that the kernel cannot reclaim."""
+    """The memory limit of a cgroup, and what its processes have `unreclaimable_bytes` that the kernel
+    cannot reclaim.
+    """
 
     path: PurePosixPath
     limit: int

@@ -37,7 +37,8 @@ _BUCKET_HEADER = 16
 class BoltTree:
     """The first `page_count` pages of an open file.
 
-    Reading adds the offset of each damaged page to `damaged_page_offsets`, and the bytes of all others to `bytes_in_use`.
+    Reading adds the offset of each damaged page to `damaged_page_offsets`, and the bytes of all others to
+    `bytes_in_use`.
     """
 
     descriptor: int

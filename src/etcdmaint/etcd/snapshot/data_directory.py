@@ -24,9 +24,9 @@ _RAFT_SNAPSHOT: Final = re.compile(r"[0-9a-f]{16}-([0-9a-f]{16})\.snap")
 class MemberFiles:
     """A database, and the files next to it if it is `in_directory`.
 
-    `applied_index` is the last raft index that the database has, and `raft_snapshot_index` that of the newest raft
-    snapshot. `received_snapshot_db` names a database at that index, which a leader has sent. `error` says why the files
-    next to the database could not be read.
+    `applied_index` is the last raft index that the database has, and `raft_snapshot_index` that of the
+    newest raft snapshot. `received_snapshot_db` names a database at that index, which a leader has
+    sent. `error` says why the files next to the database could not be read.
     """
 
     has_checksum: bool

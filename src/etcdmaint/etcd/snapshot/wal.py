@@ -30,7 +30,8 @@ _SECTOR = 512
 class WriteAheadLog:
     """What was read up to the first `fault`, which is "" for a log that etcd accepts.
 
-    `commit_index` is the last raft index that is known to be committed. `snapshot_indexes` has those of raft's snapshots.
+    `commit_index` is the last raft index that is known to be committed.
+    `snapshot_indexes` has those of raft's snapshots.
     """
 
     member_id: int = 0

@@ -47,8 +47,9 @@ class UnansweredDial:
 class AbsenceMonitor:
     """Checks for one connection whether absent members are back.
 
-    `accept_down` has the names or IDs that a person accepts as down. `unanswered_dials` is `ClusterMemory.unanswered_dials`,
-    which other connections update too. `dial` raises EtcdError unless it connects.
+    `accept_down` has the names or IDs that a person accepts as down. `unanswered_dials` is
+    `ClusterMemory.unanswered_dials`, which other connections update too.
+    `dial` raises EtcdError unless it connects.
     """
 
     def __init__(

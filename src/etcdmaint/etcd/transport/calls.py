@@ -339,7 +339,8 @@ class RpcCaller:
                     if first is None:
                         # etcd never ends a call well without a message, so a proxy has done that.
                         raise self.call_failed_error(rpc, NOT_ETCD)
-                    # The usual check has verified the member on this channel. `send_on_verified_channel` relies on that.
+                    # The usual check has verified the member on this channel.
+                    # `send_on_verified_channel` relies on that.
                     if accept is None:
                         self._verified_on = weakref.ref(channel)
                     return answers, first

@@ -30,7 +30,9 @@ class _Unused:
 
 
 class PendingHandshakes:
-    """Keeps at most one unused channel for each `dial_key`: a key made of everything that it was dialled with."""
+    """Keeps at most one unused channel for each `dial_key`: a key made of everything that it was
+    dialled with.
+    """
 
     def __init__(self, limit: float = _LIMIT, kept: float = _KEPT) -> None:
         self._limit = limit
@@ -47,7 +49,10 @@ class PendingHandshakes:
         return True
 
     def take(self, dial_key: Hashable) -> aio.Channel | None:
-        """Return the channel for this `dial_key` if it is connected, else None. It is the caller's from then on."""
+        """Return the channel for this `dial_key` if it is connected, else None.
+
+        It is the caller's from then on.
+        """
         unused = self._unused.get(dial_key)
         if unused is None or unused.channel.get_state() is not ChannelConnectivity.READY:
             return None

@@ -35,8 +35,8 @@ def addresses_of(members: Iterable[Member]) -> MemberAddresses:
 class LastSeenMembers:
     """The cluster to which `seeds` have led. All connections through these seeds share it, and update it.
 
-    `outdated_seeds` are the seeds that lead to no member any more. `has_conflict` is whether a seed led to another
-    cluster at the last check.
+    `outdated_seeds` are the seeds that lead to no member any more. `has_conflict` is whether a seed
+    led to another cluster at the last check.
     """
 
     seeds: tuple[Endpoint, ...]
@@ -54,8 +54,8 @@ class LastSeenMembers:
     def load(self, cluster_id: int, members: MemberAddresses, *, outdated: bool) -> None:
         """Take over a stored record if it has changed. Otherwise this process knows as much, or more.
 
-        The record says only whether any seed is `outdated_seeds`. Unless this process knows which, all seeds that no
-        member advertises count as that.
+        The record says only whether any seed is `outdated_seeds`. Unless this process knows which, all
+        seeds that no member advertises count as that.
         """
         if (stored := (cluster_id, members, outdated)) != self._stored:
             self._stored = stored

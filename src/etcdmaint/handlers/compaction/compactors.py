@@ -5,8 +5,8 @@ An EtcdConnection asks by its spec, and an EtcdCluster by an annotation. Their c
 *round* in each interval: all compactors of the etcd hold an election through a key, and the winner compacts.
 
 The winner *announces* its compaction in that key before it compacts, and may then fail. So `progress` has what
-a compactor knows of the election, and `progress.announcements` what etcd is known to have done. `etcd.compaction_observer`
-observes how far etcd is compacted.
+a compactor knows of the election, and `progress.announcements` what etcd is known to have done.
+`etcd.compaction_observer` observes how far etcd is compacted.
 """
 
 from __future__ import annotations
@@ -48,7 +48,8 @@ _STARTING: Final = "Starting"
 class CompactionRequest:
     """Keeps one object in the compaction election, and reports how compaction goes.
 
-    - `last_reported_reason`: the reason of the object's condition Compacting, as an earlier process has left it.
+    - `last_reported_reason`: the reason of the object's condition Compacting, as an earlier process
+      has left it.
     - `is_wanted`: is asked before each round whether the object still asks for it.
     - `posts_events`: true in the leading replica. That also checks whether other compactors do what they
       announce.

@@ -38,7 +38,8 @@ class ContenderController(CompactingController[Contender]):
 
     The base class calls `track` for a new object, and then `reconcile`, again after the seconds that it
     returns. Its `may_compact` is asked before each round. While the process lacks CPU time, it delays a
-    reconcile for which `cluster_if_delayable` returns a cluster, in favour of a *rescue*: the work to free a full etcd.
+    reconcile for which `cluster_if_delayable` returns a cluster, in favour of a *rescue*: the work to
+    free a full etcd.
     """
 
     def __init__(
@@ -71,7 +72,8 @@ class ContenderController(CompactingController[Contender]):
             await tracked.etcd.close()
             return None
         compactor = tracked.compaction.compactor
-        # The last round has failed. `reread_everything` has the object, its Secrets and the member list read again.
+        # The last round has failed. `reread_everything` has the object, its Secrets and the member
+        # list read again.
         if compactor is not None and compactor.progress.error is not None:
             tracked.etcd.reread_everything()
         await tracked.etcd.open(tracked.generation)

@@ -9,10 +9,11 @@ A resource is *stopped* if it has a marker, but the gateways' policy no longer c
 and API servers before 1.38 still need a gateway to read it. This controller also exports what gateways report
 in etcd, because their own metrics are served on loopback only.
 
-Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and `keys.marked_resources` the
-resources with markers. A resource's *routes* say which API servers read it through a gateway, and which read it
-`bypassing_addresses`. Their `unverified_reason` says what that check cannot rule out: an API server that was not asked, or flags that
-kubeadm would drop. A resource is not `is_resource_served` if the API server lacks it, as after its CRD was deleted.
+Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and
+`keys.marked_resources` the resources with markers. A resource's *routes* say which API servers read it through
+a gateway, and which read it `bypassing_addresses`. Their `unverified_reason` says what that check cannot rule
+out: an API server that was not asked, or flags that kubeadm would drop. A resource is not `is_resource_served`
+if the API server lacks it, as after its CRD was deleted.
 """
 
 from __future__ import annotations
@@ -79,9 +80,11 @@ class FrameState(TrackedObject):
     - `has_had_gateways`: whether gateways are or were configured for this etcd.
     - `keys`: the gateways' policy, records and markers in etcd. None while this etcd is not watched.
     - `orphan_policy_publisher`: maintains the gateways' policy while no configuration controls it.
-    - `counted_resources`: the resources that were stopped at the last count of frames. None before the first count.
+    - `counted_resources`: the resources that were stopped at the last count of frames.
+      None before the first count.
     - `next_count_at`: the monotonic time of the next count.
-    - `uncompressed_growth_bytes`: by how many bytes etcd's file would grow if the counted frames were stored uncompressed.
+    - `uncompressed_growth_bytes`: by how many bytes etcd's file would grow if the counted frames were stored
+      uncompressed.
     - `conditions`: the last findings. They go into Events and metrics, and into no status.
     """
 
@@ -100,7 +103,8 @@ class FrameController(Controller[FrameState]):
 
     The base class calls `track` for a new EtcdConnection, and then `reconcile`: again after the seconds that it
     returns, or on `reconcile_requested.set()`. Iterating over a controller yields the states of its objects. So
-    `_configurations` yields the StorageCompressionConfigurations, which are all known once it is `has_listed_all`.
+    `_configurations` yields the StorageCompressionConfigurations, which are all known once it is
+    `has_listed_all`.
     """
 
     resource = ETCD_CONNECTIONS
@@ -157,7 +161,8 @@ class FrameController(Controller[FrameState]):
                     tracked.ref, EventSeverity.WARNING, condition.reason, condition.message
                 )
         tracked.conditions = conditions
-        # `interval` is the short period (30 s by default), and `route_check` the long one between checks of routes.
+        # `interval` is the short period (30 s by default), and `route_check` the long one between
+        # checks of routes.
         return self._intervals.interval if tracked.has_had_gateways else self._intervals.route_check
 
     async def _examine(
@@ -333,8 +338,8 @@ class FrameController(Controller[FrameState]):
         )
         if not (stays_readable or await self._api_servers_read_frames()):
             # Alerts match this status and reason, so they are also used if an API server is merely unproven.
-            # A `unverified_reason` can advise giving kubeadm the flags of the API servers' manifests. Unless `reads_now`,
-            # those flags may be wrong, so show the faults instead.
+            # A `unverified_reason` can advise giving kubeadm the flags of the API servers' manifests. Unless
+            # `reads_now`, those flags may be wrong, so show the faults instead.
             doubts = (each.unverified_reason for each in routes.values() if each.unverified_reason)
             faults = dict.fromkeys(doubts if reads_now else route_faults_to_report(routes.values()))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"

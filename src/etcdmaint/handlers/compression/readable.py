@@ -58,7 +58,8 @@ class ReadableCheck:
         cluster: ClusterClient,
         checked: Mapping[str, GatewayRoutes],
     ) -> RolloutState:
-        """Return the observation `observation` with the resources that have frames, and with the condition Readable.
+        """Return the observation `observation` with the resources that have frames, and with the
+        condition Readable.
 
         `checked` has the routes that the gateways' condition Converged already reports on. Those resources are
         searched only if an API server bypasses the gateways.

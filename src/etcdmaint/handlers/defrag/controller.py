@@ -83,8 +83,8 @@ class DefragController(Controller[DeferrableObject]):
     """Reconciles all EtcdDefrags. The parameter `tracked` of the inherited methods is one tracked EtcdDefrag.
 
     The base class calls `track` for a new object, and `reconcile` in a task for each, until `needs_no_task`. It
-    calls `stop` when the object is gone. Its `refresh` reads the object anew into `tracked.obj`, and returns False
-    if it is gone. `reconcile_requested.set()` has an object reconciled again at once.
+    calls `stop` when the object is gone. Its `refresh` reads the object anew into `tracked.obj`, and
+    returns False if it is gone. `reconcile_requested.set()` has an object reconciled again at once.
     """
 
     resource = ETCD_DEFRAGS

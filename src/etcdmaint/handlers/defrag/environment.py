@@ -55,8 +55,8 @@ class DefragEnvironment:
     """Implements `defrag.run.Environment` and `EventRecorder` for one EtcdDefrag.
 
     `defrag` is the object as it was when this environment was made, and `ref` identifies it for new reads. Of
-    `deps`, `coexistence` decides whether this operator or another controller may act on it, and `clusters` turns
-    a clusterRef into addresses and credentials.
+    `deps`, `coexistence` decides whether this operator or another controller may act on it, and
+    `clusters` turns a clusterRef into addresses and credentials.
     """
 
     deps: ControllerDependencies

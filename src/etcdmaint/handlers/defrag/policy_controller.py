@@ -7,9 +7,10 @@ Conditions are judged by *samples*, the measurements that the controllers in `cl
 `defrag/scheduling/decision.py` choose, and carries the decision out. This happens whenever a run, the cluster
 or the policy changes, and at least once a minute. While nothing is due, the API server gets no request.
 
-A *slot* is one of --max-concurrent-runs. A run is `not_started` until it has a phase, and counts against the slots
-meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left to it: for at
-most `max_seconds`, or with None as long as it is that operator's. A `ClusterKey` is (namespace, name, kind).
+A *slot* is one of --max-concurrent-runs. A run is `not_started` until it has a phase, and counts
+against the slots meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left
+to it: for at most `max_seconds`, or with None as long as it is that operator's.
+A `ClusterKey` is (namespace, name, kind).
 
 A *rescue* is quota protection's work to free a full etcd. Routine work waits for it while CPU time is short.
 """
@@ -122,10 +123,10 @@ class PolicyState(DeferrableObject):
 class PolicyController(Controller[PolicyState]):
     """Reconciles all EtcdDefragPolicies, and follows their runs and clusters.
 
-    The parameter `tracked` of the inherited methods, and `state` elsewhere, is the `PolicyState` of one policy. The
-    base class keeps these in `_tracked` by UID, and iterating over `self` yields them. It calls `track` for a
-    new policy, and then `reconcile` in a task for each. `state.changed.set()` has it called again at once. A
-    controller is `has_listed_all` once it has read all objects of its kind.
+    The parameter `tracked` of the inherited methods, and `state` elsewhere, is the `PolicyState` of
+    one policy. The base class keeps these in `_tracked` by UID, and iterating over `self` yields them. It calls
+    `track` for a new policy, and then `reconcile` in a task for each. `state.changed.set()` has it called again
+    at once. A controller is `has_listed_all` once it has read all objects of its kind.
 
     Other controllers call `_on_run`, `_on_cluster` and `on_measured`. These only update what is remembered, and
     wake policies. `_runs` indexes all EtcdDefrags, and `_index` finds the policies that name a cluster.
@@ -250,7 +251,8 @@ class PolicyController(Controller[PolicyState]):
         return bool(unfinished - self._runs.paused - state.abandoned_run_uids)
 
     def on_measured(self, cluster: ObjectRef, measurement: Measurement, *, compacted: bool) -> None:
-        """Give the measurement `measurement` to the cluster's policies as a sample, and wake those that depend on it.
+        """Give the measurement `measurement` to the cluster's policies as a sample, and wake those
+        that depend on it.
 
         `compacted` says whether the cluster's history is being compacted. If not, the policies show a hint.
         """
@@ -435,7 +437,8 @@ class PolicyController(Controller[PolicyState]):
             if decision.run_to_create is not None:
                 # Claim the cluster before any await: the same measurement wakes its other policies too.
                 self._claims[state.ref.uid] = self._cluster_of(state.obj)
-            # `decision.waiting_for_slot_since` is None unless a due run waits for a slot. Keep the earliest start of that wait.
+            # `decision.waiting_for_slot_since` is None unless a due run waits for a slot.
+            # Keep the earliest start of that wait.
             state.waiting_for_slot_since = decision.waiting_for_slot_since and min(
                 state.waiting_for_slot_since or decision.waiting_for_slot_since,
                 decision.waiting_for_slot_since,

@@ -177,8 +177,8 @@ async def create_policy_run(
 ) -> RunAttempt:
     """Check that the cluster exists and is not paused, create the run, and return the outcome.
 
-    `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `on_created` at once, because the
-    watch may take a while to show it. Raises KubeError if the outcome is not known.
+    `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `on_created` at
+    once, because the watch may take a while to show it. Raises KubeError if the outcome is not known.
 
     `run` is what the policy has decided to create, with its name and cause. A refusal is returned as an
     `RunAttempt` too: STAMP_FAILED means that the EtcdDefrag could not be created.

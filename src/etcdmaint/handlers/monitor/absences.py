@@ -63,7 +63,9 @@ class AbsenceLog:
     def add_measurement(
         self, measurement: Measurement, now: datetime, may_have_defragmented: Callable[[int], bool]
     ) -> None:
-        """Follow a measurement. `may_have_defragmented` says whether the operator may have blocked a member meanwhile."""
+        """Follow a measurement. `may_have_defragmented` says whether the operator may have blocked a
+        member meanwhile.
+        """
         now = now.replace(microsecond=0)
         faults: Mapping[int, EtcdError] = measurement.faults
         if measurement.cluster_id is not None:

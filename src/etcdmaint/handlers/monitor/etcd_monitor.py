@@ -93,8 +93,8 @@ class EtcdMonitor:
 
         - `generation`: the object's `metadata.generation`, which shows a changed spec.
         - `urgent`: postpone the periodic read of Secrets and members, which can take half a minute.
-        - `redial_after_failure`: if another monitor's attempt to connect fails meanwhile, try again instead of sharing
-          its error.
+        - `redial_after_failure`: if another monitor's attempt to connect fails meanwhile, try again
+          instead of sharing its error.
 
         Raises KubeError if the API server is needed and does not answer.
         """

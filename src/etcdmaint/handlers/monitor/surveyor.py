@@ -58,11 +58,12 @@ HEALTH_READ_TIMEOUT_SECONDS = 2.0
 class Surveyor:
     """Takes the surveys of one etcd, and decides when a new scrape or a count of keys is due.
 
-    Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates `compaction_observer`, the
-    observer of how far etcd is compacted.
+    Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates
+    `compaction_observer`, the observer of how far etcd is compacted.
 
     A scrape also happens without an earlier survey, after `expire_scrape`, and if a survey shows that the last
-    one is outdated. A survey's `latest_scrape` is its scrape, and `earlier_scrape` an older one to compare that with.
+    one is outdated. A survey's `latest_scrape` is its scrape, and `earlier_scrape` an older one to
+    compare that with.
     """
 
     def __init__(

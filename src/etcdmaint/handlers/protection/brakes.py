@@ -171,8 +171,8 @@ class AutomaticBrakes:
     ) -> tuple[str, ...]:
         """Watch for up to `seconds`, and return who may be creating a scope's objects, the likeliest first.
 
-        Users in `ruled_out_scopes` are left out. A user comes last if a brake on that user was withdrawn, or if the
-        user's requests were seen while `has_stored` found no new object.
+        Users in `ruled_out_scopes` are left out. A user comes last if a brake on that user was
+        withdrawn, or if the user's requests were seen while `has_stored` found no new object.
         """
         began = self._deps.clock.monotonic()
         creators = await self._observed(BrakeScope(scope.resource), seconds)

@@ -9,10 +9,11 @@ brake* of 20 seconds (see `brake_tests.py`).
 facts, lets `decide` in `protection/brakes/decision.py` choose an action, and carries the action out.
 
 `tracked` is what is remembered between passes. Its `flood_watch` finds the floods, `brakes` reads and writes
-EtcdBrakes, and `brake_tests` follows the brake tests. `braked_flood_rates` has the automatic brakes in force, each with its
-flood's bytes per second, or 0 if this process has not set it. `renewable_scope_bytes` has those past half their time, with
-the bytes stored in their scope. `protector.sampler` has quota protection's latest `sizes` and `alarms` of the
-members. A *rescue* is quota protection's work to free an etcd that is full, and so has the alarm NOSPACE.
+EtcdBrakes, and `brake_tests` follows the brake tests. `braked_flood_rates` has the automatic brakes in force,
+each with its flood's bytes per second, or 0 if this process has not set it. `renewable_scope_bytes` has those
+past half their time, with the bytes stored in their scope. `protector.sampler` has quota protection's latest
+`sizes` and `alarms` of the members. A *rescue* is quota protection's work to free an etcd that is
+full, and so has the alarm NOSPACE.
 """
 
 from __future__ import annotations
@@ -170,7 +171,8 @@ class BrakingStep:
             for record in brakes.records
             if store.flooded_at.get(record.resource, store.tracked_since) < now - _CALM_SECONDS
         ]
-        # Brakes are needed while 70 % of the quota is `uncompactable_quota_share`: used in a way that no compaction gives back.
+        # Brakes are needed while 70 % of the quota is `uncompactable_quota_share`: used in a way that no
+        # compaction gives back.
         for brake in await brakes.prune_and_find_renewable(
             needed=self._observe("").uncompactable_quota_share >= FLOOD_EPISODE_SHARE, calm=calm
         ):
@@ -222,7 +224,8 @@ class BrakingStep:
         )
         free_bytes = sizes.db_size - sizes.db_size_in_use if sizes else 0
         estimate = min(free_bytes, round(_MAX_FRAGMENTED_RATIO * inherited_bytes))
-        # `unusable_free_bytes` is what quota protection has measured: free bytes in spite of which the file grows.
+        # `unusable_free_bytes` is what quota protection has measured: free bytes in spite of which the
+        # file grows.
         return max(self.protector.unusable_free_bytes, estimate)
 
     async def _read_gained(self, scope: BrakeScope) -> int:

@@ -8,8 +8,9 @@ This controller uses the connection and the samples of quota protection, but has
 never waits for a compaction. Only the leading replica runs it, because counting objects stalls etcd.
 
 The operator has to guess which user floods. A *brake test* checks that guess, by whether the flood stops under
-a brake on that user. `tracked.brake_tests` has these tests, and `tracked.is_testing_brake` means that one waits for its result,
-or that its short brake still exists. `tracked.action_message` is a sentence on what is done about the fastest flood.
+a brake on that user. `tracked.brake_tests` has these tests, and `tracked.is_testing_brake` means that one waits
+for its result, or that its short brake still exists. `tracked.action_message` is a sentence on what is
+done about the fastest flood.
 """
 
 from __future__ import annotations
@@ -52,11 +53,13 @@ _MAX_CONCURRENT_READS: Final = 4
 class FloodController(Controller[FloodAndBrakeState]):
     """Watches the protected etcds of all objects of one kind.
 
-    `on_condition_changed` is called with an object's UID when its condition Protected should be written at once.
+    `on_condition_changed` is called with an object's UID when its condition Protected should be
+    written at once.
 
-    The base class calls `track` for a new object, keeps the result (`tracked`, `tracked`) in `_tracked` by UID, and
-    calls `reconcile` repeatedly. Each such call is a *pass*. `flood_watch.floods` has the floods of all resources,
-    and `flood_watch.flood` is the fastest, preferring those that are growing right now.
+    The base class calls `track` for a new object, keeps the result (`tracked`, `tracked`) in
+    `_tracked` by UID, and calls `reconcile` repeatedly. Each such call is a *pass*. `flood_watch.floods` has
+    the floods of all resources, and `flood_watch.flood` is the fastest, preferring those that are
+    growing right now.
     """
 
     aligns_wakeups = True
@@ -141,7 +144,8 @@ class FloodController(Controller[FloodAndBrakeState]):
             tracked.flood_watch.seconds_until_next_step,
             protected.protector.seconds_until_next_sample,
         )
-        # `reads_fresh_sizes`: automatic brakes are allowed, and 70 % of the quota is in use, so one may be needed soon.
+        # `reads_fresh_sizes`: automatic brakes are allowed, and 70 % of the quota is in use, so one
+        # may be needed soon.
         # Then, and during a brake test, passes come every SHORT_SECONDS (2 s).
         return (
             min(pause, FAST_PASS_SECONDS)
@@ -180,7 +184,10 @@ class FloodController(Controller[FloodAndBrakeState]):
     def _report_floods(self, tracked: FloodAndBrakeState) -> None:
         """Post an Event for each flood that is due for one, and have a changed condition written."""
         for flood in tracked.take_floods_to_report(self._deps.clock.monotonic()):
-            message = f"{flood.describe()} {tracked.action_message if flood is tracked.flood_watch.flood else ''}"
+            message = (
+                f"{flood.describe()} "
+                f"{tracked.action_message if flood is tracked.flood_watch.flood else ''}"
+            )
             self._deps.events.post(
                 tracked.ref, EventSeverity.WARNING, FLOOD_REASON, message.rstrip()
             )

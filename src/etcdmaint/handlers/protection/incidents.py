@@ -50,8 +50,8 @@ class IncidentWriter:
     async def write(self, incidents: tuple[Incident, ...]) -> None:
         """Write the incidents if they have changed, and post an Event for each new action.
 
-        What cannot be written now is left for a later call. `incidents_with_new_action(a, b)` returns the incidents of `a` whose
-        action is not in `b`.
+        What cannot be written now is left for a later call. `incidents_with_new_action(a, b)` returns the
+        incidents of `a` whose action is not in `b`.
         """
         now = self._deps.clock.monotonic()
         if incidents == self._written or (

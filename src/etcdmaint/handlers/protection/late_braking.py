@@ -8,9 +8,9 @@ revisions and by what is stored, and asks the same `decide` as the leader. `Prot
 `LateBraking.offer`.
 
 A flood's *source* is the resource, namespace and writer of its objects. A brake's *scope* is what it denies.
-`brakes.policy` is the admission policy that enforces brakes, and `policy.automatic_resources` has the resources that the
-operator may brake. The user who floods has to be guessed. The leader can check its guess with a short *test
-brake*, but a rescue cannot.
+`brakes.policy` is the admission policy that enforces brakes, and `policy.automatic_resources` has the resources
+that the operator may brake. The user who floods has to be guessed. The leader can check its guess with
+a short *test brake*, but a rescue cannot.
 """
 
 from __future__ import annotations

@@ -112,12 +112,13 @@ class ProtectedCluster(TrackedObject):
 class ProtectionController(Controller[ProtectedCluster]):
     """Protects the etcds of all objects of one kind.
 
-    `on_condition_changed` is called with an object's UID when its condition Protected should be written at once.
+    `on_condition_changed` is called with an object's UID when its condition Protected should be
+    written at once.
 
     The base class calls `track` for a new object, and then `reconcile` in a task for each, again after each
-    pause or on `reconcile_requested.set()`. It calls `stop` when the object is gone, and `release` when the task ends. Its
-    `_is_wanted` tries to read the object anew, and says whether it still exists and is not paused. With
-    `same_spec`, it must not have been edited either.
+    pause or on `reconcile_requested.set()`. It calls `stop` when the object is gone, and `release` when the
+    task ends. Its `_is_wanted` tries to read the object anew, and says whether it still exists and is
+    not paused. With `same_spec`, it must not have been edited either.
     """
 
     aligns_wakeups = True
@@ -285,7 +286,8 @@ class ProtectionController(Controller[ProtectedCluster]):
         """
         etcd = tracked.etcd
         now = self._deps.clock.monotonic()
-        # `redial_after_failure`: for a full etcd, try to connect even if another controller's attempt has just failed.
+        # `redial_after_failure`: for a full etcd, try to connect even if another controller's attempt
+        # has just failed.
         cluster = await etcd.open(
             tracked.generation,
             urgent=tracked.protector.is_quota_near,

@@ -32,8 +32,8 @@ _SKIP_API_SECONDS = 10.0
 class RescueEnvironment:
     """Implements `defrag.run.Environment` for a rescue.
 
-    `last_target` returns the endpoints and credentials as last read from the object. `is_wanted` returns whether this
-    very object still asks for a rescue.
+    `last_target` returns the endpoints and credentials as last read from the object. `is_wanted`
+    returns whether this very object still asks for a rescue.
     """
 
     def __init__(

@@ -27,7 +27,8 @@ _DIALS_AT_ONCE = 32
 class SharedConnection:
     """Holds the client for the object `uid`, and counts its users.
 
-    `dial_settings` is everything that it was dialled with. `refreshed_at` is when its member list was last read.
+    `dial_settings` is everything that it was dialled with.
+    `refreshed_at` is when its member list was last read.
     """
 
     uid: str
@@ -70,7 +71,8 @@ class ConnectionPool:
     def __init__(self) -> None:
         self._newest: dict[str, SharedConnection] = {}
         self._dials = WeakValueDictionary[str, _Dials]()
-        # 32 for one namespace, and 8 `extra_in_total` slots more for all together, so that no namespace takes them all.
+        # 32 for one namespace, and 8 `extra_in_total` slots more for all together, so that no
+        # namespace takes them all.
         self._limit = ConcurrencyLimiter(_DIALS_AT_ONCE, extra_in_total=_DIALS_AT_ONCE // 4)
 
     async def acquire(
@@ -85,7 +87,8 @@ class ConnectionPool:
     ) -> SharedConnection:
         """Return the object's connection to this address, or dial one. Raises what `dial` raises.
 
-        If another user's dial fails while this one waits, that error is raised, unless `redial_after_failure` is set.
+        If another user's dial fails while this one waits, that error is raised, unless
+        `redial_after_failure` is set.
         """
         dials = self._dials.setdefault(uid, _Dials())
         failures_before = dials.failures

@@ -4,7 +4,8 @@
 `handlers/defrag/environment.py` writes. Nothing here sends a request. The older CRD of Cozystack's
 etcd-operator prunes some of our fields, so a run must be resumable from the fields that both CRDs have.
 
-Where the status has only a sentence, `read_run_state` recovers the facts from it, so the run itself reads no text.
+Where the status has only a sentence, `read_run_state` recovers the facts from it, so the run itself
+reads no text.
 """
 
 from __future__ import annotations

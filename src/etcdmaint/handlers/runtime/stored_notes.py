@@ -1,7 +1,8 @@
 """Recovers the reason of a run's note from its text, which is all that the status of an EtcdDefrag stores.
 
-Only `read_run_state` calls this. The phrases are those that releases have written. If a note gets other words, add
-a row, and keep the earlier one. An obstacle has no row, because it is stored only in the final message.
+Only `read_run_state` calls this. The phrases are those that releases have written. If a note gets
+other words, add a row, and keep the earlier one.
+An obstacle has no row, because it is stored only in the final message.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Checks how the cluster is set up: quotas, releases, compaction and voters. Pure.
 
-`passed_if_all_answered` passes a check, unless some members gave no status (`survey.measurable_without_status`): it is then "not
-checked". `survey.compacted` is what repeated surveys have shown of the compaction, and is None for a single
-survey.
+`passed_if_all_answered` passes a check, unless some members gave no status
+(`survey.measurable_without_status`): it is then "not checked". `survey.compacted` is what repeated surveys have
+shown of the compaction, and is None for a single survey.
 """
 
 from __future__ import annotations
@@ -96,7 +96,8 @@ def compaction(survey: Survey) -> Check:
             revision - max(compacted, 0), idle, never_compacted=compacted <= 0, keys=keys
         )
     # The result stands if etcd was never compacted, or a compaction's time is known, or one was noticed
-    # (`saw_compaction`). Otherwise a long history does not pass, since nothing shows that a compactor still runs.
+    # (`saw_compaction`). Otherwise a long history does not pass, since nothing shows that a compactor
+    # still runs.
     if (
         compacted <= 0
         or compacted_at

@@ -29,8 +29,8 @@ _RECOVERED = 240.0
 class Slowness:
     """How slow a member is, or was if `is_over`.
 
-    `description` describes the measurement. `mean_to_limit_ratio` is its mean divided by the limit. `others` names further
-    members that are slow.
+    `description` describes the measurement. `mean_to_limit_ratio` is its mean divided by the limit. `others`
+    names further members that are slow.
     """
 
     member: str

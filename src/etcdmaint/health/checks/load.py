@@ -4,8 +4,9 @@ A load is no fault: a large cluster has much of each kind. It is named only as t
 that `symptoms.py` has found. Each kind has a threshold from which it stands out, and some have an estimate
 of their memory.
 
-`MemberReadings` has a member's latest metrics (`latest_metrics`), and those from `seconds` earlier (`earlier_metrics`). With only one
-reading, `earlier_metrics` is empty and `seconds` is 0, so that differences count from the member's start.
+`MemberReadings` has a member's latest metrics (`latest_metrics`), and those from `seconds` earlier
+(`earlier_metrics`). With only one reading, `earlier_metrics` is empty and `seconds` is 0, so that differences
+count from the member's start.
 """
 
 from __future__ import annotations

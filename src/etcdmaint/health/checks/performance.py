@@ -1,7 +1,8 @@
 """Checks the disks and raft by the members' own metrics. Pure.
 
-A member's `MemberReadings` are its latest metrics (`latest_metrics`), and those from `seconds` earlier (`earlier_metrics`). With only one
-scrape, `earlier_metrics` is empty and `seconds` is 0. `uptime` is in seconds, or None if unknown.
+A member's `MemberReadings` are its latest metrics (`latest_metrics`), and those from `seconds` earlier
+(`earlier_metrics`). With only one scrape, `earlier_metrics` is empty and `seconds` is 0.
+`uptime` is in seconds, or None if unknown.
 """
 
 from __future__ import annotations
@@ -112,7 +113,10 @@ def proposals(survey: Survey) -> Check:
             return None
         failed = now.proposals_failed
         seconds = member.uptime
-        text = f"{member.name} has {now.proposals_pending} pending, and {failed} failed {member.since_start_text}"
+        text = (
+            f"{member.name} has {now.proposals_pending} pending, "
+            f"and {failed} failed {member.since_start_text}"
+        )
         if before.proposals_failed is not None:
             failed = failed - before.proposals_failed
             seconds = member.seconds

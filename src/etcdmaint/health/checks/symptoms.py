@@ -4,12 +4,13 @@ etcd gives 100 ms (--warning-apply-duration), 80 % of the file descriptors and t
 stream. The alerts in its contrib/mixin give 1 % of the requests. The other limits are our own margins: one slow
 request is never a symptom.
 
-A member's `MemberReadings` are its latest metrics (`latest_metrics`), and those from `seconds` earlier (`earlier_metrics`). With only one
-scrape, `earlier_metrics` is empty and `seconds` is 0. A `Load` is a kind of work that stands out, such as watches or
-large reads, with the memory that it can explain.
+A member's `MemberReadings` are its latest metrics (`latest_metrics`), and those from `seconds` earlier
+(`earlier_metrics`). With only one scrape, `earlier_metrics` is empty and `seconds` is 0. A `Load` is a kind of
+work that stands out, such as watches or large reads, with the memory that it can explain.
 
-`check_each_member` calls a check's `judge` for every member. The check fails if any member fails, and is otherwise "not
-checked" if `judge` has returned None for one. A failure that is not *urgent* can wait for working hours.
+`check_each_member` calls a check's `judge` for every member. The check fails if any member fails, and
+is otherwise "not checked" if `judge` has returned None for one.
+A failure that is not *urgent* can wait for working hours.
 """
 
 from __future__ import annotations

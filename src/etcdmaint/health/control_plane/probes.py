@@ -43,7 +43,8 @@ class Probe:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Probes:
-    """The liveness probes that fail while one member defragments. `liveness_probes` is None if they are not known.
+    """The liveness probes that fail while one member defragments.
+    `liveness_probes` is None if they are not known.
 
     `api_server` says that an API server runs on the member's node, and is blocked together with it.
     """

@@ -121,7 +121,8 @@ class LeaseSampler:
             end = self._clock.monotonic() + seconds_left
             if keys == [TRANSFER_KEY]:
                 self._moved_at = end - ttl
-            # A TTL of 0 means that the lease has gone. `has_too_many_keys`: it has too many keys for one answer.
+            # A TTL of 0 means that the lease has gone.
+            # `has_too_many_keys`: it has too many keys for one answer.
             elif ttl and unlisted:
                 self._sampled[lease_id] = _SampledLease(
                     Lease(ttl=ttl, age=0, has_too_many_keys=True), end

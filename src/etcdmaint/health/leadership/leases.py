@@ -79,8 +79,8 @@ class Lease:
 class LeaseSample:
     """A `sample` of a cluster's `count` leases, with the estimates that follow from it.
 
-    `checkpoints`: every voter has lease checkpoints on. `seconds_since_transfer` is the seconds since our last transfer,
-    while the keys that it prolonged may remain; else None.
+    `checkpoints`: every voter has lease checkpoints on. `seconds_since_transfer` is the seconds since our last
+    transfer, while the keys that it prolonged may remain; else None.
     """
 
     sample: tuple[Lease, ...] = ()

@@ -90,8 +90,8 @@ class QuotaUsage:
     `bytes_below_quota` is by how much the largest file is below its quota. `values` is what the store holds.
     `uncompacted_revisions` is the number of earlier revisions that the compaction after a write also deletes.
 
-    If a volume fills before the quota, it takes the quota's place in these figures. `limiting_disk_text` then says whose it
-    is, and how much it has free.
+    If a volume fills before the quota, it takes the quota's place in these figures. `limiting_disk_text` then
+    says whose it is, and how much it has free.
     """
 
     in_use: int = 0

@@ -62,9 +62,9 @@ CACHE_SECONDS = 150
 class FillingWrites:
     """The writes that fill etcd, of all clients together.
 
-    `entry_bytes` is the bytes of a raft entry, or None if no write is left that shows it. `rate` is the bytes that
-    are stored a second, and `recent_bytes` those of the last `CACHE_SECONDS`. `logged_per_stored_byte` is above 1 if
-    transactions fail, because etcd logs those too.
+    `entry_bytes` is the bytes of a raft entry, or None if no write is left that shows it. `rate` is
+    the bytes that are stored a second, and `recent_bytes` those of the last `CACHE_SECONDS`.
+    `logged_per_stored_byte` is above 1 if transactions fail, because etcd logs those too.
     """
 
     entry_bytes: float | None = None
@@ -271,8 +271,9 @@ class _Case:
 def _costs_no_more_than_nospace(case: _Case, longest: float) -> bool:
     """Rule 1: return whether `longest`, the most that this writer piles up, is within what NOSPACE lets in.
 
-    Without protection, NOSPACE lets the writer log the quota less the live data. etcd also keeps `STEADY_WAL_BYTES`
-    of any writer. A host that survives without protection has room for the larger of the two.
+    Without protection, NOSPACE lets the writer log the quota less the live data. etcd also keeps
+    `STEADY_WAL_BYTES` of any writer. A host that survives without protection has room for the larger
+    of the two.
     """
     return longest <= max(case.quota - case.fill.live, STEADY_WAL_BYTES)
 

@@ -42,8 +42,8 @@ class GatewayRoutes:
     """How many API servers exist, and how many of them read a resource through a gateway.
 
     `fault` says why not all of them do, or is "". `is_bypassed` means that one has answered without a gateway
-    seeing it, as opposed to being absent. `is_resource_served` is false if the API server does not serve the resource, as
-    after its CRD was deleted.
+    seeing it, as opposed to being absent. `is_resource_served` is false if the API server does not serve the
+    resource, as after its CRD was deleted.
     """
 
     api_servers: int = 0
@@ -72,7 +72,8 @@ async def check_routes(
     Raises KubeError, and whatever `probes` raises.
 
     Each API server ends in one of four ways: the gateways have counted all its probes (`passed`), they have
-    counted fewer (`bypassing_addresses`), it has forbidden the probe (`refusing`), or the request has failed otherwise.
+    counted fewer (`bypassing_addresses`), it has forbidden the probe (`refusing`), or the request has
+    failed otherwise.
     """
     # Where none is published, there is the one that this client knows.
     addresses = known.addresses or ("",)

@@ -54,9 +54,11 @@ class ApiServerPod:
 
 @dataclass(frozen=True, slots=True)
 class KnownApiServers:
-    """The `addresses` of the API servers that are up, the `hosts_with_lease` with an identity Lease, and the Pods.
+    """The `addresses` of the API servers that are up, the `hosts_with_lease` with an identity Lease,
+    and the Pods.
 
-    `unrenewed_leases` names the Leases that are no longer renewed. `pods_fault` says why the Pods are not known.
+    `unrenewed_leases` names the Leases that are no longer renewed.
+    `pods_fault` says why the Pods are not known.
 
     `restart_marks` changes when an API server may have restarted with other flags. It combines three signs. The
     identity Lease gets a new holder, but only in releases that delete it at a shutdown. Each shutdown removes

@@ -1,7 +1,7 @@
 """Finds the CA, a client certificate and root's password among what a Pod mounts. They stay in memory.
 
-Of an `EtcdPod`, `settings` has etcd's flags, `variables` the environment, and `variable_sources` the Secret or ConfigMap
-key that a variable comes from. `key_mounted_at` returns the key that is mounted at a path.
+Of an `EtcdPod`, `settings` has etcd's flags, `variables` the environment, and `variable_sources` the Secret or
+ConfigMap key that a variable comes from. `key_mounted_at` returns the key that is mounted at a path.
 """
 
 from __future__ import annotations
@@ -46,7 +46,8 @@ class Credential:
 class PodCredentials:
     """Collects the credentials for an etcd in a Pod: those from flags, completed from what the Pod mounts.
 
-    `client_cert_and_key` is the client certificate and its key. The methods raise CredentialsUnavailable and KubeError.
+    `client_cert_and_key` is the client certificate and its key.
+    The methods raise CredentialsUnavailable and KubeError.
     """
 
     ca: Credential | None = None

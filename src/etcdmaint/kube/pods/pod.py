@@ -43,9 +43,9 @@ def etcd_container(pod: Json) -> Json:
 class EtcdPod:
     """An etcd Pod, with the settings that its environment variables and flags give etcd.
 
-    `obj` is the Pod itself. `settings` is keyed by etcd's flag names, without the leading dashes. `variable_sources`
-    gives the Secret or ConfigMap key that a variable comes from. `unread_settings_reasons` has the reasons why settings may be
-    missing.
+    `obj` is the Pod itself. `settings` is keyed by etcd's flag names, without the leading dashes.
+    `variable_sources` gives the Secret or ConfigMap key that a variable comes from. `unread_settings_reasons`
+    has the reasons why settings may be missing.
     """
 
     obj: Json

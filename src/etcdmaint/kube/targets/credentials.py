@@ -89,8 +89,8 @@ def make_tls(
 ) -> Tls:
     """Build the TLS settings from the CA's Secret, and the client's Secret `client_secret` if there is one.
 
-    `client_key_names` names the keys of the certificate and the private key. `client_secret` may lack both, but not one. Raises
-    CredentialsUnavailable, which names the Secret and the key that is missing or invalid.
+    `client_key_names` names the keys of the certificate and the private key. `client_secret` may lack both, but
+    not one. Raises CredentialsUnavailable, which names the Secret and the key that is missing or invalid.
     """
     ca = ca_secret.require(ca_key)
     certificate = key = None

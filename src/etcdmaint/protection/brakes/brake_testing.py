@@ -51,7 +51,9 @@ def can_test(flood: Flood) -> bool:
 
 @dataclass(slots=True)
 class BrakeTest:
-    """Follows the growth of a braked scope, which had `gained_bytes_at_start` so many bytes at the monotonic time `window_began_at`."""
+    """Follows the growth of a braked scope, which had `gained_bytes_at_start` so many bytes at the monotonic
+    time `window_began_at`.
+    """
 
     flood: Flood
     window_began_at: float

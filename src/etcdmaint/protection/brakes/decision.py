@@ -7,9 +7,10 @@ so a guessed one first gets a short *test brake*.
 The leading operator calls `decide` for each resource that floods or is braked, and a rescue calls it under
 NOSPACE. A brake refuses writes, so a wrong one is an outage. Whatever is uncertain is left to a person.
 
-As shares of the quota, `RESERVE` is the 5 % that are left to other clients, `FLOOD_PROOF_SHARE` the 2 % of growth that
-prove a flood, and `HEADROOM_LIMIT` the 90 % above which a rescue without a brake leaves NOSPACE armed. A scope
-`lacks_user` if it is so wide that, without a user, it would deny clients that do not flood etcd.
+As shares of the quota, `RESERVE` is the 5 % that are left to other clients, `FLOOD_PROOF_SHARE` the 2
+% of growth that prove a flood, and `HEADROOM_LIMIT` the 90 % above which a rescue without a brake leaves
+NOSPACE armed. A scope `lacks_user` if it is so wide that, without a user, it would deny clients that
+do not flood etcd.
 
 A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
 """
@@ -48,13 +49,13 @@ def braking_threshold(
 ) -> float:
     """Return the share of the quota from which a flood is braked, between 75 and 88 %.
 
-    `quota_share_per_second` is the share that the flood adds each second. It may go on unbraked for 30 seconds after an API
-    server's restart, and should still leave the reserve of 5 % to the other clients: at 0.5 % a second, that
-    gives 100 - 5 - 15 = 80 %. The upper limit keeps a margin to 90 %, above which no rescue helps.
+    `quota_share_per_second` is the share that the flood adds each second. It may go on unbraked for 30 seconds
+    after an API server's restart, and should still leave the reserve of 5 % to the other clients: at 0.5 % a
+    second, that gives 100 - 5 - 15 = 80 %. The upper limit keeps a margin to 90 %, above which no rescue helps.
 
-    The seconds of a new leader's `takeover_seconds` lower the result too, but not below 85 %, so that a writer which
-    stops by itself can finish. The result also leaves room for the share that the next compaction copies
-    (`copied`).
+    The seconds of a new leader's `takeover_seconds` lower the result too, but not below 85 %, so that
+    a writer which stops by itself can finish. The result also leaves room for the share that the next
+    compaction copies (`copied`).
     """
     lapsed = 1 - RESERVE - quota_share_per_second * _LAPSE_SECONDS
     leaderless = lapsed - quota_share_per_second * takeover_seconds

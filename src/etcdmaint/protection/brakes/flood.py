@@ -1,9 +1,9 @@
 """Decides from new objects and their counts whether one resource floods etcd, and describes it. Pure.
 
 A *flood* is a resource whose new objects fill the quota, which no compaction can undo. `FloodWatch` keeps one
-`ResourceGrowth` for each resource. The latest revisions show who creates objects, but they are a sample, and can miss
-deletions. So they only show when to count. A flood is proven by growth between exact counts, which neither
-history nor churn can imitate.
+`ResourceGrowth` for each resource. The latest revisions show who creates objects, but they are a
+sample, and can miss deletions. So they only show when to count. A flood is proven by growth between exact
+counts, which neither history nor churn can imitate.
 
 A *brake* makes the API server deny new objects of the flood's writer.
 """
@@ -62,8 +62,8 @@ class KeyChange(NamedTuple):
 class FloodOrigin:
     """Who creates most bytes of a resource, and in which namespace. Each is "" if none stands out.
 
-    `is_object`: whether these are Kubernetes objects. `has_even_sizes`: whether their sizes are so alike that whoever
-    creates four fifths of them has written most of the bytes.
+    `is_object`: whether these are Kubernetes objects. `has_even_sizes`: whether their sizes are so
+    alike that whoever creates four fifths of them has written most of the bytes.
     """
 
     resource: str
@@ -85,9 +85,11 @@ class FloodOrigin:
 
 @dataclass(frozen=True, slots=True)
 class Flood:
-    """A resource that grows by `bytes_per_second` bytes a second, in a store with `live_bytes` bytes of live data.
+    """A resource that grows by `bytes_per_second` bytes a second, in a store with `live_bytes` bytes
+    of live data.
 
-    The source was seen to have `added_bytes` so many bytes, and its writer `added_bytes_in_all_namespaces` in all namespaces.
+    The source was seen to have `added_bytes` so many bytes, and its writer `added_bytes_in_all_namespaces` in
+    all namespaces.
     """
 
     source: FloodOrigin
@@ -122,7 +124,8 @@ class Flood:
             remedy = f"Stop the writer, or run `{source.scope.command}` in the cluster that this etcd serves."
         return (
             f"New {source} are filling etcd, by {format_size(round(60 * self.bytes_per_second))} a minute. "
-            f"Live data takes about {100 * self.live_bytes // self.quota} % of the quota at most. It fills the quota "
+            f"Live data takes about {100 * self.live_bytes // self.quota} % of the quota at most. "
+            f"It fills the quota "
             f"within {rough_duration(max(1, self.seconds_left))} at this pace. Compaction does not help. "
             f"{remedy}"
         )
@@ -181,8 +184,8 @@ def _dominant_name(sizes: Iterable[tuple[str, int]], share: float) -> str:
 class ResourceGrowth:
     """Tracks the growth of one resource in an etcd with this `quota`. Times are monotonic seconds.
 
-    `add` estimates the growth from sampled changes, and `correct_by_count` corrects it. `proven_bytes_per_second` is not 0 once two counts
-    prove a flood. A *step* is a growth by 1 % of the quota.
+    `add` estimates the growth from sampled changes, and `correct_by_count` corrects it.
+    `proven_bytes_per_second` is not 0 once two counts prove a flood. A *step* is a growth by 1 % of the quota.
     """
 
     def __init__(self, resource: str, prefix: bytes, quota: int, *, is_object: bool) -> None:
@@ -198,8 +201,8 @@ class ResourceGrowth:
         self._counts = deque[tuple[float, float]](maxlen=_MAX_COUNTS)
         """The counts that may prove growth: when each was made, and `grown_bytes` as it showed it."""
         self._objects: int | None = None
-        # Values of `grown_bytes`: `_counted` at the last count, `_lowest` at the lowest count, `_floor` at the last
-        # count or `forget_proof`, and `_stepped` at the last step.
+        # Values of `grown_bytes`: `_counted` at the last count, `_lowest` at the lowest count,
+        # `_floor` at the last count or `forget_proof`, and `_stepped` at the last step.
         self._counted = self._lowest = self._floor = self._stepped = 0.0
         self._stepped_at = -math.inf
         self._created_bytes = self._created = self._mean_size = 0.0
@@ -211,7 +214,10 @@ class ResourceGrowth:
 
     @property
     def packed_bytes(self) -> float:
-        """The bytes that all its objects take if they are packed like the latest. Needs a `proven_bytes_per_second`."""
+        """The bytes that all its objects take if they are packed like the latest.
+
+        Needs a `proven_bytes_per_second`.
+        """
         sizes = [each.size for each in self._recent if each.size > 0]
         return (self._objects or 0) * fmean(sizes) + self.bytes_since_count if sizes else math.inf
 

@@ -4,9 +4,10 @@ The operator and `etcdmaint protect` call `FloodWatch.step` repeatedly. From 40 
 latest revisions whenever the bytes in use have grown by another 1 %. It counts a resource only when those show
 that it grows, and it samples all live data only once that is proven.
 
-An `ResourceGrowth` tracks one resource. Its `grown_bytes` is the bytes that the resource has gained, and its `rate` is 0
-until two counts prove that growth. `GROWTH_STEP_SHARE` is 1 % of the quota. A `ByteRange` is an estimate: `least`, `likely`
-and `most`. A *brake* makes the API server deny new objects of a flood's writer.
+An `ResourceGrowth` tracks one resource. Its `grown_bytes` is the bytes that the resource has gained, and its
+`rate` is 0 until two counts prove that growth. `GROWTH_STEP_SHARE` is 1 % of the quota.
+A `ByteRange` is an estimate:
+`least`, `likely` and `most`. A *brake* makes the API server deny new objects of a flood's writer.
 """
 
 from __future__ import annotations

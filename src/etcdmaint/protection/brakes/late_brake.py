@@ -52,7 +52,8 @@ def not_braked(why: str) -> BrakeOutcome:
 
 @dataclass(frozen=True, slots=True)
 class LateBrake:
-    """A brake to `set` right after NOSPACE is disarmed, which allows files of up to `max_quota_share` of the quota.
+    """A brake to `set` right after NOSPACE is disarmed, which allows files of up to `max_quota_share`
+    of the quota.
 
     `set` raises nothing.
     """

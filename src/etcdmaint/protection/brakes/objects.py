@@ -47,7 +47,9 @@ _AFTER_RESCUE_SECONDS: Final = 15.0
 
 @dataclass(frozen=True, slots=True)
 class BrakePolicy:
-    """What the installed policy says. The operator may brake the `automatic_resources` resources, for `automatic_brake_seconds`."""
+    """What the installed policy says. The operator may brake the `automatic_resources` resources, for
+    `automatic_brake_seconds`.
+    """
 
     exempt_namespaces: frozenset[str] = frozenset()
     automatic_resources: frozenset[str] = frozenset()

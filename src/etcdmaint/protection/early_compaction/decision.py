@@ -12,7 +12,8 @@ compaction had ended. Only then may the bound exceed the quota. It never exceeds
 - `will_be_nearly_full`: etcd is above 80 % of its quota by the end of a compaction that begins now.
 - `may_fill_before_regular_round`: it may be full before the regular compactor's next round.
 - `free`: what the writes leave of the quota until a compaction that begins now has ended.
-- `seconds_until_full`, `seconds_until_pages_freed`: the seconds until etcd is full, and from a decision until the freed pages can be used.
+- `seconds_until_full`, `seconds_until_pages_freed`: the seconds until etcd is full, and from a decision until
+  the freed pages can be used.
 """
 
 from __future__ import annotations
@@ -129,7 +130,9 @@ def revision_for_overdue_round(growth: GrowthTracker, inputs: CompactionInputs) 
 def may_compact_mass_deletion(
     growth: GrowthTracker, inputs: CompactionInputs, size: int, mass_deleted_keys: int
 ) -> bool:
-    """Whether to take a step of `size` revisions although one of them has deleted `mass_deleted_keys` more keys."""
+    """Whether to take a step of `size` revisions although one of them has deleted `mass_deleted_keys`
+    more keys.
+    """
     # The deletion is the next revision, and history piles up behind it, slowly and without another compactor.
     # That fills etcd anyway, and at its last moment no copy would fit.
     blocks = growth.is_worth_compacting_since(
@@ -147,7 +150,9 @@ def step_size(
     revisions_to_compact: int,
     mass_deleted_keys: int = 0,
 ) -> int:
-    """Return how many of the `revisions_to_compact` revisions to compact at once, so that the copies fit into `free`."""
+    """Return how many of the `revisions_to_compact` revisions to compact at once, so that the copies
+    fit into `free`.
+    """
     revisions_to_compact = _fitting_disks(
         inputs, free_bytes, revisions_to_compact, mass_deleted_keys
     )
@@ -200,7 +205,9 @@ def _fitting_disks(
     revisions_to_compact: int,
     mass_deleted_keys: int = 0,
 ) -> int:
-    """Return how many of the `revisions_to_compact` revisions leave every member room on its disk, even during a snapshot."""
+    """Return how many of the `revisions_to_compact` revisions leave every member room on its disk, even during
+    a snapshot.
+    """
     # NOSPACE stops the writes at the quota, but not the copies.
     room = max(0, free_bytes) + inputs.disk_bytes_beyond_quota
     backlog = HistoryToCompact(

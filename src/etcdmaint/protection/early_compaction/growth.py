@@ -6,9 +6,9 @@ A compaction walks the old live keys first, so it frees its pages at its end, an
 before. History therefore peaks at the rate of growth times the history kept and the time of two compactions.
 It is shortened as late as that allows, so that the regular compaction comes first where it can.
 
-The *regular compactor* is the one that compacts at an interval, usually kube-apiserver. `NEARLY_FULL_SHARE` is 80 %
-of the quota, and `HEADROOM_LIMIT` 90 %. The *used* bytes are those in use, plus free pages that the writes
-cannot use.
+The *regular compactor* is the one that compacts at an interval, usually kube-apiserver.
+`NEARLY_FULL_SHARE` is 80 % of the quota, and `HEADROOM_LIMIT` 90 %. The *used* bytes are those in use, plus
+free pages that the writes cannot use.
 """
 
 from __future__ import annotations
@@ -72,10 +72,10 @@ class GrowthSample:
 class GrowthTracker:
     """The recent past of one cluster, as its fullest member reports it.
 
-    `bytes_per_second` is in bytes a second, and `written_bytes` is its sum since the first sample. The caller sets
-    `compaction_seconds`, and the `new_object_share` of the writes that stays live. `unusable_free_bytes` are the
-    fragmented free bytes, which the writes cannot use. `is_extrapolated` says that the last sample did not show
-    what was written, so that `written_bytes` has grown by a rate.
+    `bytes_per_second` is in bytes a second, and `written_bytes` is its sum since the first sample. The
+    caller sets `compaction_seconds`, and the `new_object_share` of the writes that stays live.
+    `unusable_free_bytes` are the fragmented free bytes, which the writes cannot use. `is_extrapolated` says
+    that the last sample did not show what was written, so that `written_bytes` has grown by a rate.
     """
 
     def __init__(self) -> None:

@@ -1,15 +1,15 @@
 """Keeps one cluster below its quota: samples it, and starts one early compaction at a time.
 
-The protector calls `EarlyCompactionDriver.sample` in each iteration, and then `compact` while etcd accepts writes. This
-module observes and acts, and `decision` decides. Sampling goes on while a compaction runs.
+The protector calls `EarlyCompactionDriver.sample` in each iteration, and then `compact` while etcd
+accepts writes. This module observes and acts, and `decision` decides. Sampling goes on while a compaction runs.
 
 A compaction needs room in the quota itself, because it copies the live values of each page that it changes. So
 a large one is taken in *steps*. While a snapshot is read from a member, that member frees no pages.
 
-The *followed* member is the fullest voter. `growth.will_be_nearly_full` says that etcd is above 80 % of its quota by the end
-of a compaction that begins now, and `growth.seconds_until_pages_freed` is the seconds from a decision until the freed pages can be
-used. `_log_guard` is the `RaftLogGuard`, which forbids a compaction (a *hold*) if the writes that it admits could
-make the raft log exhaust a member's disk or memory.
+The *followed* member is the fullest voter. `growth.will_be_nearly_full` says that etcd is above 80 % of its
+quota by the end of a compaction that begins now, and `growth.seconds_until_pages_freed` is the seconds from a
+decision until the freed pages can be used. `_log_guard` is the `RaftLogGuard`, which forbids a
+compaction (a *hold*) if the writes that it admits could make the raft log exhaust a member's disk or memory.
 
 Each early compaction costs the regular compactor a round. Where a hold could let etcd fill for lack of it,
 `_make_up` compacts in its place.
@@ -92,7 +92,8 @@ class EarlyCompactionDriver:
     `_record_step`. `decide` returns the next step, whose `goal` is where the steps are to end, or a SkipReason.
 
     `growth` predicts from the samples when etcd is full. `_backends` reads /metrics for the write rate, backups
-    and running compactions, and is `has_readings` if that works. `value_sizes` samples the sizes of the live values.
+    and running compactions, and is `has_readings` if that works.
+    `value_sizes` samples the sizes of the live values.
     `compactor` wins the election among the compactors, and sends the compaction.
     """
 
@@ -111,7 +112,8 @@ class EarlyCompactionDriver:
         # The ID of the fullest voter, its newest revision, and the revision after which a bulk deletion blocks
         # the steps.
         self._followed = self._head = self._bulk_after = 0
-        # When our last compaction began, and by how much the bytes in use exceeded `GrowthTracker.written_bytes` then.
+        # When our last compaction began, and by how much the bytes in use exceeded
+        # `GrowthTracker.written_bytes` then.
         self._began_at = -math.inf
         self._baseline = 0.0
         # `needs_next_step_at_once` asks the caller to take the next compaction step without the usual pause.
@@ -428,8 +430,8 @@ class EarlyCompactionDriver:
         room = CompactionSpace(
             free_bytes=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use
         )
-        # `covers_all`: the whole compaction fits. Ask with the worst assumptions first, and read more only if it
-        # does not.
+        # `covers_all`: the whole compaction fits. Ask with the worst assumptions first, and read more
+        # only if it does not.
         if allowed_compaction(room).covers_all:
             return True
         member = cluster.client(self._followed)

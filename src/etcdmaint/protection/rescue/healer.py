@@ -271,7 +271,8 @@ class AutomaticRescuer:
             )
             return None
         outcome = await self._attempt(member, sizes, tickets, find_obstacle, brake, find_remaining)
-        # `times_taken` counts how often we have taken the lock. So this attempt took none, and has not rescued etcd.
+        # `times_taken` counts how often we have taken the lock.
+        # So this attempt took none, and has not rescued etcd.
         if self._tickets.times_taken == taken and not (outcome and outcome.status):
             # The checks ran without a ticket. What they have met may be the rescue of another client.
             self.is_overtaken = (await self._tickets.read(member)).lowest != tickets.lowest

@@ -57,7 +57,8 @@ class ProgressReporter(Protocol):
 class RescueCompaction:
     """The compaction of one rescue: call `announce`, then `compact` until every voter has done it.
 
-    `revision` is 0 until the members are asked to compact. `compacted_member_ids` has the IDs of those that have finished.
+    `revision` is 0 until the members are asked to compact.
+    `compacted_member_ids` has the IDs of those that have finished.
     """
 
     def __init__(

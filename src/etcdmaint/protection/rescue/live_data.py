@@ -74,8 +74,9 @@ class LiveDataMeter:
     """Measures the live data of a cluster during one period of NOSPACE.
 
     `estimate` takes a quick sample, and `measure` counts. After a count, `_deletions` estimates which share of
-    it was deleted since, so that `_remaining` needs no new one. `size_if_too_large` returns 0 until `_overhead` is
-    learned from a file that a rescue has left. The healer sets `defragmented` if its rescue left NOSPACE armed.
+    it was deleted since, so that `_remaining` needs no new one. `size_if_too_large` returns 0 until
+    `_overhead` is learned from a file that a rescue has left.
+    The healer sets `defragmented` if its rescue left NOSPACE armed.
     """
 
     def __init__(self, clock: Clock, timeout: float) -> None:

@@ -81,7 +81,8 @@ class _Limits:
 class RescueObstacles:
     """Judges the cluster that the sampler has seen. Its methods raise EtcdError.
 
-    `find_before_compaction` first requires a known volume, and then asks the raft log guard, which may record a hold in etcd.
+    `find_before_compaction` first requires a known volume, and then asks the raft log guard, which may record a
+    hold in etcd.
     Obstacles that do not depend on sizes come next, and last those of each member's size. `_blocked` says that
     the last check of sizes found one, and makes the cached `_limits` expire sooner.
     """
@@ -265,8 +266,8 @@ class RescueObstacles:
     ) -> Condition | None:
         """Return why a full member with `live` bytes of live data could not be healed, or None.
 
-        The data may exceed `max_quota_share` of the quota, its copy may not fit on the disk, or its turn may take too
-        long.
+        The data may exceed `max_quota_share` of the quota, its copy may not fit on the disk, or its
+        turn may take too long.
         """
         sizes = self._sampler.sizes[member.id]
         limits = self._limits[member.id]

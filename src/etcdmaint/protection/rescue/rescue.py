@@ -9,9 +9,9 @@ A *run* (`Runner`) is one pass over the members, which defragments them and then
 rescue may need several. *Tickets* are keys that were written in advance, and serve as the lock while etcd
 refuses writes. A *brake* stops the client that has filled etcd from creating more objects.
 
-A liveness probe can restart the members of a full etcd at any time. `MemberPresence` remembers which have answered,
-gone or come back. Once history is compacted, `RescueCompaction` (`_compaction`) remembers to which `revision`, and
-which members are `compacted_member_ids`.
+A liveness probe can restart the members of a full etcd at any time. `MemberPresence` remembers which
+have answered, gone or come back. Once history is compacted, `RescueCompaction` (`_compaction`)
+remembers to which `revision`, and which members are `compacted_member_ids`.
 """
 
 from __future__ import annotations
@@ -91,10 +91,11 @@ class RescuePreview:
     - `lock_holder`: who has the cluster's lock, which is to be broken.
     - `head_revision`: the newest revision. History is compacted to `compacted_revision`.
     - `live_keys`: the keys, which keep their newest revision; 0 if not counted.
-    - `is_compaction_unpublished`: the other compactors do not know of `compacted_revision`, the last step of an earlier rescue.
+    - `is_compaction_unpublished`: the other compactors do not know of `compacted_revision`, the last step of an
+      earlier rescue.
     - `unsafe_versions`: the members' releases that may not be defragmented.
-    - `has_enough_tickets`: there are enough tickets. `is_protection_on_hold`: quota protection leaves etcd full on
-      purpose, because more writes could make a member's raft log exhaust its disk or memory.
+    - `has_enough_tickets`: there are enough tickets. `is_protection_on_hold`: quota protection leaves
+      etcd full on purpose, because more writes could make a member's raft log exhaust its disk or memory.
     - `warnings`: what the defragmentations would note, if the rescue `collects_warnings`.
     """
 

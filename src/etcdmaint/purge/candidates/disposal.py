@@ -1,7 +1,7 @@
 """Estimates from a sample what share of a group of objects is *disposable*, that is, safe to delete.
 
-`diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposable_share_by_lookups` looks up owners
-and dependents in a member. `disposable_share_by_references` does without those lookups.
+`diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposable_share_by_lookups`
+looks up owners and dependents in a member. `disposable_share_by_references` does without those lookups.
 
 An *objection* says why an object is not disposable. A sampled object's *weight* is the bytes that it
 represents. A *creator* is the client that has created objects without a controller. Only it knows whether it
@@ -61,7 +61,9 @@ class DisposableShare:
 
 
 def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
-    """Return the Certificates that `disposable_share_by_references` needs for these objects, and their definition."""
+    """Return the Certificates that `disposable_share_by_references` needs for these objects, and their
+    definition.
+    """
     controllers = (
         (each.location, each.deletion_metadata.controller)
         for each in sample

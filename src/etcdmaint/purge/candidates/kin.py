@@ -2,8 +2,8 @@
 
 A *subgroup* shares an owner, a finished phase, or the beginning of a name, such as "failed pods of
 Deployment/web". It is defined by a `Selection`, so a purge with that selection deletes the group that was
-named. The class `Subgroup` is such a subgroup. An object's `deletion_metadata.final_state` is the word with which it has finished,
-such as Failed, or "".
+named. The class `Subgroup` is such a subgroup. An object's `deletion_metadata.final_state` is the word with
+which it has finished, such as Failed, or "".
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ class SampledObject:
 class Subgroup:
     """A subgroup that has so many `percent` of a sample's bytes. What its objects do not share is empty.
 
-    `finished_phases` are the words with which they have finished. `name_prefix` begins their names. `owner_api_group` is the API
-    group of most of their controllers.
+    `finished_phases` are the words with which they have finished. `name_prefix` begins their names.
+    `owner_api_group` is the API group of most of their controllers.
     """
 
     percent: int
@@ -79,8 +79,8 @@ class Subgroup:
     def selection(self) -> Selection:
         """The selection that takes the subgroup within its namespace.
 
-        An owner replaces the `name_prefix`, because another owner's objects may have the same one. A Helm release is
-        no ownerReference, so there the `name_prefix` stays.
+        An owner replaces the `name_prefix`, because another owner's objects may have the same one. A
+        Helm release is no ownerReference, so there the `name_prefix` stays.
         """
         owner = "" if self.owner.startswith(_HELM) else self.owner
         return Selection(

@@ -4,9 +4,9 @@ A *pick* is a kept value. Values are picked at even steps of bytes, so a large v
 small one. `diagnose` fills `ValueSample` while it reads a member or a file. It then asks what the objects of
 a large resource have in common, such as an owner.
 
-A `Subgroup` is such a *subgroup*: objects that share an owner, a finished phase or a name prefix. A *keyspace* is
-the keys of one Kubernetes cluster. An etcd may store several, and `keyspace.owner(key)` returns the one with a
-key.
+A `Subgroup` is such a *subgroup*: objects that share an owner, a finished phase or a name prefix. A
+*keyspace* is the keys of one Kubernetes cluster. An etcd may store several, and `keyspace.owner(key)` returns
+the one with a key.
 """
 
 from __future__ import annotations

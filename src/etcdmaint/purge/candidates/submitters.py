@@ -4,9 +4,9 @@ Their controller writes each run last, and creates its Pods, so it looks like th
 only runs what a *submitter* asks for: a schedule, a trigger or a client. `diagnose` names that one instead.
 This chooses only the advice: a label can be copied, so it never decides what a purge takes.
 
-A *runaway* is a single unfinished run that by itself makes up a large part of the sample. An `DeletionMetadata` has the
-facts that were read from a stored object. Its `certain_creator` is the field manager that has created it, or ""
-unless that is sure.
+A *runaway* is a single unfinished run that by itself makes up a large part of the sample. An
+`DeletionMetadata` has the facts that were read from a stored object. Its `certain_creator` is the field manager
+that has created it, or "" unless that is sure.
 
 Sources: workflow/common/convert.go, workflow/cron, workflow/creator and workflow/util in argo-workflows
 f016ad89; pkg/resources/create.go in tektoncd/triggers 08890297; the triggers of Argo Events.
@@ -60,7 +60,8 @@ class WorkflowEngine(NamedTuple):
 ARGO: Final = WorkflowEngine("Argo", ("workflow-controller", "argoexec"))
 TEKTON: Final = WorkflowEngine("Tekton", ("controller", "resolvers", "watcher"))
 _ENGINES: Final = {"argoproj.io": ARGO, "tekton.dev": TEKTON}
-# The resources of workflow runs, by API group and kind. `row.creation_starts_work` marks kinds whose creation starts work.
+# The resources of workflow runs, by API group and kind.
+# `row.creation_starts_work` marks kinds whose creation starts work.
 _RUNS: Final = {
     (resource[0], KIND_BY_RESOURCE[resource]): resource
     for resource, row in RULE_BY_RESOURCE.items()
@@ -107,11 +108,11 @@ class Submitter(NamedTuple):
 class WorkflowRuns:
     """A sample of the workflow runs behind a group of objects. Each entry represents an equal share of bytes.
 
-    An entry is the run's submitter, or the Location of a run that still has to be read. `drawn_from_count` counts the
-    objects or writes from which the sample was drawn.
+    An entry is the run's submitter, or the Location of a run that still has to be read.
+    `drawn_from_count` counts the objects or writes from which the sample was drawn.
 
-    This class reads nothing. Its caller reads the `unread_runs` runs, and passes them to `with_owners`. That can
-    leave new unread runs, one owner further up.
+    This class reads nothing. Its caller reads the `unread_runs` runs, and passes them to
+    `with_owners`. That can leave new unread runs, one owner further up.
     """
 
     engine: WorkflowEngine

@@ -8,8 +8,9 @@ All objects count as alike. Batches are largest if no other value lies between t
 are smallest if all other values do, and the file has no usable free page. Only the purge finds out which it is,
 so the estimate is a range.
 
-`usage.bytes_below_quota` is by how many bytes the file is below the quota. The *reserve* is the part of that which is left
-to other clients. A compaction needs room too: it copies the values that share a page with a deleted one.
+`usage.bytes_below_quota` is by how many bytes the file is below the quota. The *reserve* is the part of that
+which is left to other clients. A compaction needs room too: it copies the values that share a page
+with a deleted one.
 """
 
 from __future__ import annotations
@@ -34,8 +35,8 @@ from etcdmaint.quantities import format_count, format_duration
 class DeletionsNeedingRoom:
     """The objects whose deletion needs room: their `count`, and the bytes of the file for all of them.
 
-    Deleting them adds the `written_bytes` bytes. A compaction then frees those, and the `freed_bytes` bytes that the
-    objects took before. With `are_owners`, what is written are their dependents.
+    Deleting them adds the `written_bytes` bytes. A compaction then frees those, and the `freed_bytes`
+    bytes that the objects took before. With `are_owners`, what is written are their dependents.
     """
 
     count: int

@@ -49,8 +49,8 @@ class KeyDeleter:
     It deletes at most `rate` objects a second, if that is given. `timeout` is the seconds for one call.
 
     `delete` runs several `_work` tasks, which share one `_member`. A transient error drops that member, and
-    sets `wait_reason` and `_failing_since` until the next answer. At the end, `_settle` asks once more about each
-    transaction that has no answer. The keys of those that still have none count as `unconfirmed`.
+    sets `wait_reason` and `_failing_since` until the next answer. At the end, `_settle` asks once more
+    about each transaction that has no answer. The keys of those that still have none count as `unconfirmed`.
     """
 
     def __init__(

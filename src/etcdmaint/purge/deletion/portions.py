@@ -6,9 +6,9 @@ is the portions between two compactions. Its compaction frees both revisions of 
 batch can be larger. The loop itself is in the base class `PortionWriter`, which calls the methods here.
 
 Names here call a batch a *round*. The base class has `_written`, the deletions of this batch so far, and
-`_usage`, the last measurement, whose `bytes_below_quota` is by how many bytes the file is below the quota. The *reserve* is
-the part of that which is left to other clients. *Neighbors* are the values that share a page with a removed
-object. A compaction copies them, and so needs room too.
+`_usage`, the last measurement, whose `bytes_below_quota` is by how many bytes the file is below the quota. The
+*reserve* is the part of that which is left to other clients. *Neighbors* are the values that share a page with
+a removed object. A compaction copies them, and so needs room too.
 """
 
 from __future__ import annotations
@@ -72,9 +72,10 @@ class PortionDeleter(Protocol):
 class PortionedPurge(PortionWriter[PendingDeletion]):
     """Deletes `objects`, which are sorted by revision.
 
-    Before it compacts, it waits up to `removal_wait_seconds` seconds for a terminating object to be removed. If a
-    whole batch stays, and etcd has no room for more such objects, it waits `give_up_after_seconds` seconds more, and then
-    gives up. `history` is the number of revisions that are not compacted.
+    Before it compacts, it waits up to `removal_wait_seconds` seconds for a terminating object to be
+    removed. If a whole batch stays, and etcd has no room for more such objects, it waits
+    `give_up_after_seconds` seconds more, and then gives up.
+    `history` is the number of revisions that are not compacted.
 
     The inherited `_write_in_portions` sizes each portion by `_room`, and passes it to `_send`. If no object
     fits, it calls `_make_room`. `_refresh` stores the result of `_measure` in `_usage`, and `_begin_round` also

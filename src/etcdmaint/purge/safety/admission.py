@@ -32,8 +32,8 @@ class DeletionHooks:
     """The hooks that may apply to a deletion, each as "webhook NAME" or "policy NAME".
 
     The `specific` ones name the resource or its group, and the `general` ones match only by wildcards.
-    `unreadable_count` counts the hooks and bindings that could not be read. `are_in_another_etcd` means that another etcd has the
-    hooks: this one has neither a hook nor a Namespace, like one that stores only Events.
+    `unreadable_count` counts the hooks and bindings that could not be read. `are_in_another_etcd` means that
+    another etcd has the hooks: this one has neither a hook nor a Namespace, like one that stores only Events.
     """
 
     specific: tuple[str, ...] = ()

@@ -33,9 +33,10 @@ class Dependent(NamedTuple):
 class Dependents:
     """An index of the dependents of all objects of one `kind`, in one `namespace` or in all ("").
 
-    Pass the values in `spans` to `add_entries`, and then ask. `unreadable_count` counts the objects that could not be read, so
-    that their owners are not known. `unreadable_pod_sizes` has the sizes of the Pods among them. `namespaced` says
-    whether the owners are in namespaces, where that is known.
+    Pass the values in `spans` to `add_entries`, and then ask. `unreadable_count` counts the objects that could
+    not be read, so that their owners are not known.
+    `unreadable_pod_sizes` has the sizes of the Pods among them.
+    `namespaced` says whether the owners are in namespaces, where that is known.
     """
 
     def __init__(

@@ -12,7 +12,8 @@ or None. For Helm's revisions, `helm_releases` completes the first rule.
 
 What is not known keeps an object. A backup never gets a row: it has finished, and is still needed.
 
-The rules read an object's `DeletionMetadata`. Its `final_state` is the word with which it has finished, such as Failed, or
+The rules read an object's `DeletionMetadata`. Its `final_state` is the word with which it has finished, such as
+Failed, or
 "". `declared_by` is the tool that would create it again, such as Helm. `creator` is the field manager that has
 created it. An owner `is_custom` if it is a custom resource.
 """
@@ -84,7 +85,10 @@ class Objection(NamedTuple):
 
 
 class Ancestor(NamedTuple):
-    """An owner that exists, with its own `owners`. `certificate_revision` is a Certificate's status.revision, else 0."""
+    """An owner that exists, with its own `owners`.
+
+    `certificate_revision` is a Certificate's status.revision, else 0.
+    """
 
     has_finished: bool
     owners: tuple[OwnerReference, ...] = ()
@@ -108,7 +112,8 @@ def has_finished(deletion_metadata: DeletionMetadata) -> bool:
     return bool(deletion_metadata.final_state) and not is_completing
 
 
-# Each row's `why_still_needed` is one of these. It returns None if the object has served its purpose, else the reason.
+# Each row's `why_still_needed` is one of these.
+# It returns None if the object has served its purpose, else the reason.
 
 
 def _always(_at: Location, _outline: DeletionMetadata, _find: FindOwner) -> ObjectionReason | None:
@@ -179,7 +184,8 @@ def _when_of_kyverno(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisposableKinds:
-    """Kinds whose objects can be disposable, separated by spaces. `why_still_needed` says when one has served its purpose.
+    """Kinds whose objects can be disposable, separated by spaces.
+    `why_still_needed` says when one has served its purpose.
 
     `why` says why the deletion sets nothing off, and `source` where that was read.
     """

@@ -35,9 +35,9 @@ _shared_ancestor = lru_cache(maxsize=1024)(Ancestor)
 class OwnersAndDependents(Dependents):
     """The owners and dependents of the objects of one `kind`, in one `namespace` or in all ("").
 
-    Fill it in this order: pass the values in the ranges of `spans_of_possible_dependents` to `take`, call `link_indirect_dependents`, and pass
-    each object of the purged resource to `add_purged_object`. `creator` is the client that `--creator` names, or "". Its
-    coroutines raise EtcdError and KmsUnavailable.
+    Fill it in this order: pass the values in the ranges of `spans_of_possible_dependents` to `take`, call
+    `link_indirect_dependents`, and pass each object of the purged resource to `add_purged_object`. `creator` is
+    the client that `--creator` names, or "". Its coroutines raise EtcdError and KmsUnavailable.
 
     The inherited `take` decodes each value and calls `add`, which calls `_link` for an object with owners. The
     base class keeps two indexes. `_by_name` has the direct dependents of the purged kind, by their owner's
@@ -117,8 +117,9 @@ class OwnersAndDependents(Dependents):
             location, deletion_metadata, creator=self.creator
         ):
             self._keys_that_must_stay.add(entry.key)
-        # `row.creation_starts_work` marks the kinds whose creation starts work: Pods, Jobs and workflow runs. Cache the last
-        # two as owners: there can be one for each Pod, and each lookup would be a request of its own.
+        # `row.creation_starts_work` marks the kinds whose creation starts work: Pods, Jobs and workflow runs.
+        # Cache the last two as owners: there can be one for each Pod, and each lookup would be a
+        # request of its own.
         row = disposable.RULE_BY_RESOURCE.get(resource)
         if row and row.creation_starts_work and resource != PODS:
             name = _owner_key(
@@ -136,7 +137,10 @@ class OwnersAndDependents(Dependents):
     def _link(
         self, location: Location, dependent: Dependent, owners: tuple[OwnerReference, ...]
     ) -> None:
-        """Index a dependent of the purged kind. Keep any other for `link_indirect_dependents`: its owner may come later."""
+        """Index a dependent of the purged kind.
+
+        Keep any other for `link_indirect_dependents`: its owner may come later.
+        """
         if self._is_below(owners):
             self._uids_below.add(dependent.uid)
             super()._link(location, dependent, owners)

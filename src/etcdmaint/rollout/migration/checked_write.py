@@ -5,9 +5,9 @@ stale object in its new form. A dry run shows what admission changes, and what t
 version and back loses. It cannot show what a schema removes while the object is read. Only the stored value
 shows that.
 
-A `CrdVersions` is the resource's CRD. `storage_version` is the version in which objects are written to etcd, `stored`
-has those in which they may still be there, and `served_versions` those that the API offers. `converts_by_webhook` means that a
-webhook converts between them.
+A `CrdVersions` is the resource's CRD. `storage_version` is the version in which objects are written to
+etcd, `stored` has those in which they may still be there, and `served_versions` those that the API offers.
+`converts_by_webhook` means that a webhook converts between them.
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ class ChangedByWrite(EtcdmaintError):
 class CheckedWrite:
     """The write of one object at one revision.
 
-    `resource` is in a served version. `definition` is None for a built-in resource. `stored_document` is the custom
-    object as etcd holds it, or None if that cannot be read.
+    `resource` is in a served version. `definition` is None for a built-in resource. `stored_document`
+    is the custom object as etcd holds it, or None if that cannot be read.
     """
 
     api: KubeApi

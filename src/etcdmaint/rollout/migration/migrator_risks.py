@@ -109,8 +109,8 @@ class StoredFieldCheck:
                 return f"the CRD of {name} has changed, and the operator cannot read their stored values"
             return ""
         version = version_of(decoded.document)
-        # `storage_version` is the version in which the object would be written. What a webhook converts cannot be
-        # checked here.
+        # `storage_version` is the version in which the object would be written. What a webhook
+        # converts cannot be checked here.
         if version != definition.storage_version and definition.converts_by_webhook:
             return f"some {name} are stored in an older version, which a webhook converts"
         versions = {version, definition.storage_version} & definition.schemas.keys()

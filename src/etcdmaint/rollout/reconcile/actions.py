@@ -112,8 +112,8 @@ def enter_phase(
 def request_confirmation(state: RolloutState, status: MigrationStatus) -> MigrationStep:
     """Ask for the action CONFIRM, because the observation may be minutes old.
 
-    Call it while `state.confirmed` is False. If the action was done and has not confirmed, it returns no action,
-    and the next reconcile reports what has changed.
+    Call it while `state.confirmed` is False. If the action was done and has not confirmed, it returns
+    no action, and the next reconcile reports what has changed.
     """
     return (
         status,

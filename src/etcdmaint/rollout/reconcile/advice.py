@@ -11,8 +11,8 @@ A *frame* is a compressed value. A gateway's *marker* is a key in etcd that name
 frames. The fields of `state` that decide most branches here:
 
 - `policy_file`: the parsed spec and its policy. `status_at_start`: the status that the reconcile began with.
-- `api_servers`: all API servers, with the policy `loaded_policy_hashes` that they have loaded, and the resources of which they have
-  seen frames (`resources_seen_compressed`).
+- `api_servers`: all API servers, with the policy `loaded_policy_hashes` that they have loaded, and the
+  resources of which they have seen frames (`resources_seen_compressed`).
 - `gateways`: the resources that the gateways' policy selects (`verified`), and those that are `compressed`.
 - `gateway_keys`: the resources with markers (`marked_resources`), and a record of each running gateway.
 - `converged`, `survives_upgrade`, `fits`: conditions, or None. They say whether all API servers have loaded the

@@ -74,8 +74,8 @@ class RolloutDecision(NamedTuple):
 def decide(state: RolloutState) -> RolloutDecision:
     """Return the next action, or the status, for a StorageCompressionConfiguration.
 
-    Each step either asks for an action or gives its condition. An action that is in `state.completed_actions` has left its
-    result in `state`, and is not asked for again.
+    Each step either asks for an action or gives its condition. An action that is in `state.completed_actions`
+    has left its result in `state`, and is not asked for again.
     """
     server = strictest_server(state)
     publication = decide_publication(state, server)

@@ -8,8 +8,8 @@ A *gateway* is a proxy in front of etcd that compresses values. Its *markers* ar
 which may have frames. Events never count: they are not rewritten, and expire.
 
 A *selection* maps a resource or a wildcard to whether it was compressed. ANYTHING selects all, and stands for a
-policy that is not known. `api_servers.loaded_policy_hashes` has the hashes of the policy files that the API servers have loaded, and
-`api_servers.resources_seen_compressed` the resources of which they have seen frames.
+policy that is not known. `api_servers.loaded_policy_hashes` has the hashes of the policy files that the API
+servers have loaded, and `api_servers.resources_seen_compressed` the resources of which they have seen frames.
 """
 
 from __future__ import annotations

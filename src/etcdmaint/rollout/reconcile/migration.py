@@ -1,13 +1,15 @@
 """Decides a migration's next step, from its plan to a smaller etcd, and when it starts over. Pure.
 
 A *migration* writes the stored objects again, so that they follow the compression policy. It plans which
-resources need that, has `resource.decide_next_resource` take one after another, waits for a compaction, and has etcd
-defragmented. `decide` calls `decide_migration` with `state`, the observation of one reconcile. Each function returns the
-migration's new status, and the action that the operator has to take first, or None.
+resources need that, has `resource.decide_next_resource` take one after another, waits for a
+compaction, and has etcd defragmented. `decide` calls `decide_migration` with `state`, the observation of one
+reconcile. Each function returns the migration's new status, and the action that the operator has to take first,
+or None.
 
-`state.completed_actions` has the actions that this reconcile has carried out, and `state.api_servers` the API servers. `why_rollout_is_blocked`
-says why this object may not migrate, such as a conflict with another one. `status.revision` is etcd's revision
-at the plan, so None means that there is no plan yet. An *audit* is a count of the stored values by their form.
+`state.completed_actions` has the actions that this reconcile has carried out, and `state.api_servers` the API
+servers. `why_rollout_is_blocked` says why this object may not migrate, such as a conflict with another one.
+`status.revision` is etcd's revision at the plan, so None means that there is no plan yet.
+An *audit* is a count of the stored values by their form.
 
 Before Kubernetes 1.38, only *gateways* compress: proxies in front of etcd. *The command* is `etcdmaint
 compression migrate`, which reports its work in an annotation, the *receipt*.

@@ -46,8 +46,8 @@ NOT_READ = PolicyFile(NOT_ASKED)
 class EtcdIdentity:
     """The etcd that spec.clusterRef leads to.
 
-    `why_not_proven_own` says why it may not be this API server's own etcd, or is "". While a `fault` keeps it from being
-    asked, `cluster_id`, `why_not_proven_own` and `resolved_by_kind_fallback` keep their last values.
+    `why_not_proven_own` says why it may not be this API server's own etcd, or is "". While a `fault` keeps it
+    from being asked, `cluster_id`, `why_not_proven_own` and `resolved_by_kind_fallback` keep their last values.
     """
 
     target: Target | None = None

@@ -1,12 +1,13 @@
 """Decides whether the compression policy is given to API servers and gateways, and if they follow it. Pure.
 
 API servers get it as a file in a ConfigMap, and gateways as a key in etcd. They have *converged* when all apply
-it. `decide` calls these functions with `state`, the observation of one reconcile. Each returns either the action
-that the operator has to take first, or the resulting condition.
+it. `decide` calls these functions with `state`, the observation of one reconcile. Each returns either
+the action that the operator has to take first, or the resulting condition.
 
-`state.completed_actions` has the actions that this reconcile has carried out. `state.status_at_start` is the status that it began with,
-and `state.api_servers` the API servers. `etcd.why_not_proven_own` says why the object's etcd may not be that of the operator's
-own API server, or is "". A *gateway* is a proxy in front of etcd that compresses values for API servers.
+`state.completed_actions` has the actions that this reconcile has carried out. `state.status_at_start` is the
+status that it began with, and `state.api_servers` the API servers. `etcd.why_not_proven_own` says why the
+object's etcd may not be that of the operator's own API server, or is "". A *gateway* is a proxy in front of
+etcd that compresses values for API servers.
 """
 
 from __future__ import annotations

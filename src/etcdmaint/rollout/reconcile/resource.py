@@ -4,12 +4,13 @@ The operator uses Kubernetes' StorageVersionMigration, but only if all of the re
 and no object can change. Otherwise the migration is blocked until a person runs `etcdmaint compression
 migrate`. *Companions* are small resources whose StorageVersionMigrations start together with the next one.
 
-`migration.next_step` calls `decide_next_resource` with `state`, the observation of one reconcile. Each function returns the
-migration's new status, and the action that the operator has to take first, or None.
+`migration.next_step` calls `decide_next_resource` with `state`, the observation of one reconcile. Each function
+returns the migration's new status, and the action that the operator has to take first, or None.
 
-Each action in `state.completed_actions` has left its result in `state`. SCAN_RESOURCE sets `next_resource_plan`: what the resource would
-write, or None if no value of it needs a rewrite. MEASURE_ROOM sets `usage`, and FIND_RISK sets `migration_risk`: why the
-objects could change. A *deferred* resource has been moved to the end of `status.pending`.
+Each action in `state.completed_actions` has left its result in `state`. SCAN_RESOURCE sets
+`next_resource_plan`: what the resource would write, or None if no value of it needs a rewrite. MEASURE_ROOM
+sets `usage`, and FIND_RISK sets `migration_risk`: why the objects could change.
+A *deferred* resource has been moved to the end of `status.pending`.
 
 A function that lacks a result returns the action for it, and is called again once that is done. *Room* is free
 space in etcd's quota. `state.migrations` has the StorageVersionMigrations by name, or is None if the API server

@@ -2,11 +2,14 @@
 
 A *rewrite* stores values again, compressed or uncompressed. Each new value takes room before a compaction frees
 the old one. So in a nearly full etcd it writes in *batches*, with a compaction after each. `batches` carries
-that out, and the commands print the prediction before they ask. `values_written` is the number of values written so far.
+that out, and the commands print the prediction before they ask.
+`values_written` is the number of values written so far.
 
-All sizes are bytes. `usage.bytes_below_quota` is by how much the file is below the quota, so `quota - spare` is its size.
-`allowed_file_growth` is by how much it may still grow. `worklist.defragmented(done)` is its size after a defragmentation at
-that point, and `worklist.end_of_batch(usage, first)` the index after the last value that fits into a batch.
+All sizes are bytes. `usage.bytes_below_quota` is by how much the file is below the quota, so `quota - spare` is
+its size.
+`allowed_file_growth` is by how much it may still grow. `worklist.defragmented(done)` is its size after a
+defragmentation at that point, and `worklist.end_of_batch(usage, first)` the index after the last value that
+fits into a batch.
 """
 
 from __future__ import annotations
@@ -54,7 +57,10 @@ def is_worth_defragmenting(
 
 @dataclass(frozen=True, slots=True)
 class BatchForecast:
-    """What a rewrite is expected to take. With 0 `batches`, all fits at once. `values_without_room` values find no room."""
+    """What a rewrite is expected to take. With 0 `batches`, all fits at once.
+
+    `values_without_room` values find no room.
+    """
 
     batches: int = 0
     values_without_room: int = 0
@@ -88,8 +94,8 @@ def forecast_batches(
 ) -> BatchForecast:
     """Simulate the rewrite on a file that grows only by what is written.
 
-    `worklist` must know all keys of the store. `defragments` says whether the rewrite may defragment. The values
-    before `first` are written already.
+    `worklist` must know all keys of the store. `defragments` says whether the rewrite may defragment.
+    The values before `first` are written already.
     """
     if not first and worklist.fits_at_once(usage):
         return BatchForecast()

@@ -2,9 +2,9 @@
 
 Each new value takes room before a compaction frees the old one. So the loop writes what fits, makes room by a
 compaction and perhaps a defragmentation, and goes on. A *batch* is the writes between two compactions. It is
-sent in *portions*, and etcd is measured before each. The loop is in the base class `PortionWriter`, which calls the
-methods here. A batch that has written nothing, for example because a webhook refuses all objects, needs no
-compaction.
+sent in *portions*, and etcd is measured before each. The loop is in the base class `PortionWriter`,
+which calls the methods here. A batch that has written nothing, for example because a webhook refuses all
+objects, needs no compaction.
 
 The base class keeps `_written` (the values sent in this batch), `_grown` (the bytes in use that they have
 added), `_history` (the earlier revisions that are not compacted) and `_usage` (the last measurement).

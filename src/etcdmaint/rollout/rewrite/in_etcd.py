@@ -169,8 +169,8 @@ class Rewriter:
     async def write(self, rewrite_pass: RewritePass, room_maker: RoomMaker) -> None:
         """Read and write each value of a pass. Raises EtcdError, ClusterNotHealthy and KmsUnavailable.
 
-        `BatchedRewrite` chooses the portions, calls `_measure` and `_send`, and makes room through `room_maker`. If the
-        policy changes, this returns early without an error.
+        `BatchedRewrite` chooses the portions, calls `_measure` and `_send`, and makes room through
+        `room_maker`. If the policy changes, this returns early without an error.
         """
         if not rewrite_pass.worklist.values:
             return

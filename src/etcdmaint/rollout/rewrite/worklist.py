@@ -40,8 +40,9 @@ def largest_count_that_fits(most: int, fits: Callable[[int], bool]) -> int:
 class Worklist:
     """The values to write, and their neighbors in the file. All sizes are bytes of the file.
 
-    Fill it by a scan of the sorted `spans`, through `record_scanned` and `add`, before you ask anything. `first` and
-    `end` select values as in a slice. Without `has_exact_sizes`, their new sizes are upper bounds.
+    Fill it by a scan of the sorted `spans`, through `record_scanned` and `add`, before you ask
+    anything. `first` and `end` select values as in a slice.
+    Without `has_exact_sizes`, their new sizes are upper bounds.
     """
 
     def __init__(self, spans: Sequence[Span] = ()) -> None:
@@ -95,7 +96,8 @@ class Worklist:
         return self._old_sums[end] - self._old_sums[first] if self.has_scanned_all_keys else 0
 
     def db_size_after_defrag(self, values_written: int) -> int:
-        """Estimate the file's size after `values_written` values are written, a compaction and a defragmentation.
+        """Estimate the file's size after `values_written` values are written, a compaction and a
+        defragmentation.
 
         Return 0 if that is not known.
         """

@@ -82,7 +82,8 @@ class ApiServerClient:
     async def warnings(self, *, for_all_resources: bool) -> list[str]:
         """Return warnings of API servers that are down.
 
-        With `for_all_resources`, for a check of all resources, also of the compression flags that kubeadm would set again.
+        With `for_all_resources`, for a check of all resources, also of the compression flags that kubeadm would
+        set again.
         """
         try:
             missing = (self._known or await known_servers(self._api)).incomplete_reason

@@ -44,9 +44,10 @@ _FRAMES: Final = ("deflate", "stored")
 class LoadedPolicy:
     """What the metrics of one API server show about compression.
 
-    `hash` is that of its file, or "" without one. `process_start_time` is its start time, which differs after a restart.
-    Since then, it has read or written compressed values of the resources in `resources_seen_compressed`, and has found that its
-    file selects those in `selected_resources`.
+    `hash` is that of its file, or "" without one.
+    `process_start_time` is its start time, which differs after a restart.
+    Since then, it has read or written compressed values of the resources in `resources_seen_compressed`, and
+    has found that its file selects those in `selected_resources`.
     """
 
     hash: str = ""
@@ -213,7 +214,9 @@ def server_rows(api_servers: ApiServerSet, policy: Policy) -> tuple[ApiServerRow
 
 
 class ApiServersObserver:
-    """Caches the fleet. It asks again if a server has restarted or was not ready, or after `interval_seconds` seconds."""
+    """Caches the fleet. It asks again if a server has restarted or was not ready, or after
+    `interval_seconds` seconds.
+    """
 
     def __init__(self, api: KubeApi, clock: Clock, interval_seconds: float) -> None:
         self._api = api
@@ -221,7 +224,8 @@ class ApiServersObserver:
         self._every = interval_seconds
         self._due = 0.0
         self._restart_marks = frozenset[str]()
-        # The addresses of the API servers behind a gateway. None until `converged` has probed this `api_servers`.
+        # The addresses of the API servers behind a gateway.
+        # None until `converged` has probed this `api_servers`.
         self._behind: list[str] | None = None
         self.api_servers = ApiServerSet()
 

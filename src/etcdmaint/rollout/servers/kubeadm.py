@@ -6,8 +6,8 @@ each object that it writes uncompressed, so etcd grows. One with a missing file 
 A *gateway* is a proxy in front of etcd that compresses values for API servers before Kubernetes 1.38.
 
 The *file* is the compression policy, which FILE_FLAG names. VERSION_FLAG is --min-compatibility-version.
-`api_servers` is the running API servers, and `api_servers.loaded_policy_hashes` the files that they have loaded. `settings` is what
-kubeadm-config says, and `settings.fault` why that is not known.
+`api_servers` is the running API servers, and `api_servers.loaded_policy_hashes` the files that they have
+loaded. `settings` is what kubeadm-config says, and `settings.fault` why that is not known.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 From Kubernetes 1.38 on, each reads such *frames* itself. An older one must read that resource through a
 *gateway*, a proxy in front of etcd. A resource's `GatewayRoutes` say which API servers do, and which read etcd
-directly: `bypassing_addresses` has the addresses of those that *bypass* the gateways. A *probe* is a read through an API
-server that shows whether a gateway sees it.
+directly: `bypassing_addresses` has the addresses of those that *bypass* the gateways. A *probe* is a read
+through an API server that shows whether a gateway sees it.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@ read them if it *bypasses* the gateway. To find out, each API server is asked fo
 Each gateway counts such *probes* in its *record*, a key in etcd.
 
 A resource's `GatewayRoutes` are the result. They are *proven* if they have no `fault`: every API server uses a
-gateway. `bypassing_addresses` has the addresses of those that bypass, and `unverified_reason` says what the answers cannot rule out.
+gateway. `bypassing_addresses` has the addresses of those that bypass, and `unverified_reason` says what the
+answers cannot rule out.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ from etcdmaint.storage.frames.gateway_keys import stored_resource
 class RouteChecker:
     """Caches the `routes` of the API servers that store below `prefix`, by resource.
 
-    They are checked again after `interval_seconds` seconds, while one has a fault, and when an API server has started: it
-    may have other flags.
+    They are checked again after `interval_seconds` seconds, while one has a fault, and when an API server has
+    started: it may have other flags.
     """
 
     def __init__(self, api: KubeApi, clock: Clock, prefix: str, interval_seconds: float) -> None:

@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 class FrameCount:
     """Counts frames, in all and by resource. `growth` is how many bytes more their values take uncompressed.
 
-    `chain_for` gives the encryption of a key. `undecrypted_values` counts the encrypted values that were not looked into.
+    `chain_for` gives the encryption of a key.
+    `undecrypted_values` counts the encrypted values that were not looked into.
     """
 
     keyspace: Keyspace

@@ -40,8 +40,8 @@ POLICY_SECONDS: Final = 9_000_000_000
 class GatewayKeys:
     """The keys of one storage prefix, at one revision.
 
-    `policy` selects nothing if none is `stored`, or if this release cannot read it. `last_rewrite_revision` is the
-    revision at which a command last finished rewriting values.
+    `policy` selects nothing if none is `stored`, or if this release cannot read it.
+    `last_rewrite_revision` is the revision at which a command last finished rewriting values.
     """
 
     prefix: str

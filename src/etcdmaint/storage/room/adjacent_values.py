@@ -43,8 +43,8 @@ def _largest(sizes: Iterable[int], reach: float) -> Iterator[int]:
 class AdjacentValues:
     """Compares the store at the `compacted` revision with the store at a later `revision`.
 
-    Pass the keys of the first to `add_compacted_keys` and the values of the second to `take`. Then ask `sizes` or
-    `peak_copied_bytes`, with the number of keys that were deleted in between.
+    Pass the keys of the first to `add_compacted_keys` and the values of the second to `take`. Then ask
+    `sizes` or `peak_copied_bytes`, with the number of keys that were deleted in between.
     """
 
     def __init__(self, compacted: int, revision: int) -> None:

@@ -40,7 +40,8 @@ class Neighbors:
     """The values around the objects that are deleted, whose `revisions` are sorted.
 
     A page has at least two values, and one that is left alone is merged with the next page. So a removal copies
-    up to NEIGHBORS (3) values. `max_copied_for_one_revision(n)` is their bytes if each has at most n, and at least a page.
+    up to NEIGHBORS (3) values. `max_copied_for_one_revision(n)` is their bytes if each has at most n, and at
+    least a page.
 
     Gap n holds the other values that were written between object n - 1 and object n. `slack` is the bytes
     that are added to each gap with any value.

@@ -55,6 +55,9 @@ class ValueSizeSampler:
         keyspace: Keyspace,
         volumes: Volumes | None = None,
     ) -> QuotaUsage:
-        """Measure all that decides whether a write has room. Raises as `quota_usage_of_all_members` and `read`."""
+        """Measure all that decides whether a write has room.
+
+        Raises as `quota_usage_of_all_members` and `read`.
+        """
         usage = await quota_usage_of_all_members(cluster, quota, volumes)
         return replace(usage, values=await self.read(cluster, keyspace))

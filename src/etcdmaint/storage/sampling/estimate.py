@@ -27,8 +27,8 @@ CROWDED_KEYS: Final = 100_000
 class ResourceSample:
     """One sampled resource: the number of its `values`, and about how many `bytes` of the file they take.
 
-    `group.namespace` is the namespace with the most bytes, and has `values_in_namespace` values. `group.by` is the writer
-    with the most bytes, and has `share` of them.
+    `group.namespace` is the namespace with the most bytes, and has `values_in_namespace` values. `group.by` is
+    the writer with the most bytes, and has `share` of them.
     """
 
     group: Group
@@ -50,7 +50,9 @@ class ResourceSample:
 
     @classmethod
     def of(cls, grouper: Grouper, span: Span, parts: Sequence[SampledRange]) -> ResourceSample:
-        """Describe what was read. `values_in_namespace` is an estimate until it is `with_exact_namespace_count`. Raises KmsUnavailable."""
+        """Describe what was read. `values_in_namespace` is an estimate until it is
+        `with_exact_namespace_count`. Raises KmsUnavailable.
+        """
         count = sum(part.count for part in parts)
         cumulative = 0.0
         read = list[KeyValue]()

@@ -9,9 +9,9 @@ first values, with one request. It returns None for an empty range.
 One request counts the keys from the end of a folder to the end of its span. The folder's count follows by
 subtraction, and the values that were read show the next folder. If no key follows, the request is cheap.
 
-A key's `grouping_folder` is the one of its folders under which reports group it. `keyspace.owner(key).root` is the
-prefix of the Kubernetes cluster that a key belongs to, or else that of the main cluster. `reader.link.each`
-calls a function for each item, several at once if round trips are long.
+A key's `grouping_folder` is the one of its folders under which reports group it.
+`keyspace.owner(key).root` is the prefix of the Kubernetes cluster that a key belongs to, or else that of the
+main cluster. `reader.link.each` calls a function for each item, several at once if round trips are long.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
 """Watches all of etcd, and counts the writes by resource, namespace and writer.
 
 `follow` keeps one watch on one member, and feeds an `WriteActivity`. If counting takes more than a quarter of a
-core, the watch pauses, and begins anew at the newest revision if it is too far behind. `WriteActivity.share_seen` then
-says how much was seen, which is known because revisions are numbered without gaps.
+core, the watch pauses, and begins anew at the newest revision if it is too far behind.
+`WriteActivity.share_seen` then says how much was seen, which is known because revisions are numbered
+without gaps.
 
 A *group* is the objects of one resource, namespace and writer. The *writer* is the client that wrote an object
 last, as the object itself shows.
@@ -83,8 +84,8 @@ def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
 class WriteActivity:
     """Counts changes by group, in bounded memory.
 
-    `seen_revisions` is the number of revisions that were seen; others may have been skipped. `fault` says why the
-    watch is interrupted, or is "".
+    `seen_revisions` is the number of revisions that were seen; others may have been skipped. `fault`
+    says why the watch is interrupted, or is "".
     """
 
     def __init__(self, clock: Clock, object_reader: ObjectReader) -> None:

@@ -170,7 +170,7 @@ class Counted:
         self.ending, self.leases = RunOutcome.DONE, ""
         self._etcdmaint = etcdmaint
         monkeypatch.setattr(rescue, "Rescue", lambda *_, **__: self)
-        monkeypatch.setattr(storage_prefix, "detect_keyspace", lambda expected, *_: expected)
+        monkeypatch.setattr(storage_prefix, "keyspace_of_source", lambda expected, *_: expected)
         monkeypatch.setattr(scanning, "reading_cluster", self._reading)
         monkeypatch.setattr(RequestPipeline, "measured", self._link)
         monkeypatch.setattr("etcdmaint.cli.commands.rescue._many_leases", self._many_leases)

@@ -344,7 +344,8 @@ def test_no_step_waits_for_a_deletion_if_the_keys_fit(members, facts):
 def test_no_member_is_blocked_for_old_revisions_that_nothing_compacts_first():
     size = ByteRange(1400 * MIB, 1750 * MIB, 1900 * MIB)
     diagnosis = diagnosed(
-        member(size=1950, in_use=1945), live_bytes=size.likely, live_bytes_range=size, live_bytes_are_sampled=True,
+        member(size=1950, in_use=1945), live_bytes=size.likely, live_bytes_range=size,
+        live_bytes_are_sampled=True,
         history_bytes=190 * MIB, largest_groups=(EVENTS,),
     )  # fmt: skip
     assert not any("defrag" in command for command in commands(diagnosis))

@@ -310,7 +310,8 @@ def test_a_deadline_from_a_handful_of_writes_is_doubted_first(writes, doubted):
         540 * MIB, 200 * 1024, 0, 5 * MIB, RetentionEstimate(300, 600, "", is_regular=True)
     )
     found = diagnosed(
-        member(size=1510, in_use=1505), live_bytes=1500 * MIB, history_bytes=5 * MIB, most_written_groups=(EVENTS,),
+        member(size=1510, in_use=1505), live_bytes=1500 * MIB, history_bytes=5 * MIB,
+        most_written_groups=(EVENTS,),
         growth_rates=pace, seconds_until_full=pace.seconds_until_full(600), writes_per_second=writes / 5,
     )  # fmt: skip
     assert found.state is FindingLevel.AT_RISK

@@ -54,8 +54,12 @@ NEVER_DRAWN = {
     "round_trip": "No plan reads it. It gives the checks of a plan's commands their time.",
     "live_sample": "No plan reads it. The checks of a plan's commands do.",
     "cluster_id": "No plan reads it. The HTML report shows it.",
-    "history_omits_deleted_keys": "A plan reads it like any `old` above 0. test_old_revisions.py has its findings.",
-    "compaction_only_announced": "No plan reads it. It decides the check Compaction, and `compactor_may_lack_root`.",
+    "history_omits_deleted_keys": (
+        "A plan reads it like any `old` above 0. test_old_revisions.py has its findings."
+    ),
+    "compaction_only_announced": (
+        "No plan reads it. It decides the check Compaction, and `compactor_may_lack_root`."
+    ),
     "compactor_may_lack_root": "It changes no step. test_compactor.py has its finding.",
     "our_user_lacks_root": "It adds one step before the others, which test_compactor.py has.",
     "unknown_sizes": "It adds one sentence to a step, which test_pace.py has.",

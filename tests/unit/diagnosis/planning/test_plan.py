@@ -170,7 +170,8 @@ SCENES = {
         growth_rates=GrowthRates(288 * MIB, 0, 0, 0, USUAL),
     ),
     "flood-of-task-runs": kubeadm(
-        three(560, 548), 540, has_brake_policy=True, **writes(3, new=True) | {"most_written_groups": (TASK_RUNS,)}
+        three(560, 548), 540, has_brake_policy=True, **writes(3,
+        new=True) | {"most_written_groups": (TASK_RUNS,)}
     ),
     "healthy": kubeadm(
         three(300, 260), 200, 60, writes_per_second=1.2, largest_groups=(replace(REPORTS, bytes=188 * MIB),)
@@ -205,7 +206,9 @@ SCENES = {
         HISTORY,
         growth={"etcd-0": MemberGrowth(5, 0, 0, is_sending_snapshot=True)},
         obstacles={
-            AdvisedCall(AdvisedCommand.RESCUE): "The next command cannot begin now: etcd-0 is streaming a snapshot."
+            AdvisedCall(AdvisedCommand.RESCUE): (
+                "The next command cannot begin now: etcd-0 is streaming a snapshot."
+            )
         },
     ),
     "full-with-a-long-log": replace(
@@ -221,7 +224,8 @@ SCENES = {
         installer=None, run_flags=("--quota-backend-bytes=2147483648",),
     ),
     "no-majority": replace(
-        HISTORY, members=(HISTORY.members[0], stopped("etcd-1"), stopped("etcd-2")), quorum_read_succeeded=False,
+        HISTORY, members=(HISTORY.members[0], stopped("etcd-1"), stopped("etcd-2")),
+        quorum_read_succeeded=False,
         unknown=("Who writes: no leader.",),
     ),
     "damaged": replace(
@@ -235,7 +239,8 @@ SCENES = {
         NEARLY, undeletable=Undeletable(orphaned=True, prefix="/registry/example.com/reports/")
     ),
     "other-files": kubeadm((on(volume(free=12), 48, 16),), 15, other_files_bytes={"m0": 9000 * MIB}),
-    "log-elsewhere": DiagnosisFacts(members=(member("db"),), live_bytes=15 * MIB, history_bytes=0, file=files(in_directory=True)),
+    "log-elsewhere": DiagnosisFacts(members=(member("db"),), live_bytes=15 * MIB, history_bytes=0,
+    file=files(in_directory=True)),
 }  # fmt: skip
 # What the first numbered step says, and the command that must be on the first screen.
 FIRST = {
@@ -432,7 +437,8 @@ def test_a_few_seconds_are_a_risk_only_in_a_flood_or_with_much_stored(size, rate
 
 @pytest.mark.parametrize(
     "change",
-    [{"seconds_since_early_compaction": None}, {"seconds_since_early_compaction": 7200}, {"has_quota_protection": False}, {"alarms": FULL}],
+    [{"seconds_since_early_compaction": None}, {"seconds_since_early_compaction": 7200},
+    {"has_quota_protection": False}, {"alarms": FULL}],
 )  # fmt: skip
 def test_protection_is_said_to_absorb_only_while_it_does(screen, change):
     assert "absorbs" not in screen(replace(ABSORBED, **change))

@@ -63,7 +63,8 @@ EXAMPLES = {
     ),
     ("cert-manager.io", "CertificateRequest"): Example(
         {"owner": "cert-manager.io/Certificate"} | revision(6),
-        [(revision(7), ObjectionReason.NOT_SUPERSEDED), ({"owner": "a.io/Certificate"}, ObjectionReason.NOT_SUPERSEDED)],
+        [(revision(7), ObjectionReason.NOT_SUPERSEDED), ({"owner": "a.io/Certificate"},
+        ObjectionReason.NOT_SUPERSEDED)],
     ),
     ("kyverno.io", "AdmissionReport"): ALWAYS,
     ("reports.kyverno.io", "EphemeralReport"): ALWAYS,

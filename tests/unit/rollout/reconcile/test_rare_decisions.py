@@ -49,18 +49,25 @@ OTHER_FIRST = at("Migrating", pending=("configmaps", "pods"), deferred=("pods",)
 # Each row ends in an action, or in the reason of the migration.
 # fmt: off
 ROWS = {
-    "the weaker of two objects deletes nothing": (CLEARED | RIVAL | done(RolloutAction.CORRECT_FILE), "Conflict"),
+    "the weaker of two objects deletes nothing": (CLEARED | RIVAL | done(RolloutAction.CORRECT_FILE),
+    "Conflict"),
     "nor does another cluster's": (CLEARED | FOREIGN | done(RolloutAction.CORRECT_FILE), "NotThisCluster"),
-    "nor does it restart": (then(COMPLETE | FOREIGN | with_frame("pods"), RolloutAction.CORRECT_FILE), "Complete"),
+    "nor does it restart": (then(COMPLETE | FOREIGN | with_frame("pods"), RolloutAction.CORRECT_FILE),
+    "Complete"),
     "frames are expected before the end": (
         READ | back_at("Migrating") | with_frame("pods"), RolloutAction.SCAN_RESOURCE),
-    "what is not served may stay uncompressed": (then(CONFIRMED, RolloutAction.PLAN, plan=(pods(1),)), "Complete"),
-    "what is no longer served_resources may have frames": (READ | {"served_resources": ()}, RolloutAction.SCAN_RESOURCE),
+    "what is not served may stay uncompressed": (then(CONFIRMED, RolloutAction.PLAN, plan=(pods(1),)),
+    "Complete"),
+    "what is no longer served_resources may have frames": (READ | {"served_resources": ()},
+    RolloutAction.SCAN_RESOURCE),
     "or has none": (SCANNED | {"served_resources": (), "next_resource_plan": None}, "ResourceMigrated"),
     "a failed resource does not come first again": (
-        READ | running("Failed") | OTHER_FIRST | {"served_resources": {"configmaps"}}, RolloutAction.SCAN_RESOURCE),
-    "a stuck migration is deleted once": (then(STUCK, RolloutAction.STOP_MIGRATION, next_resource_plan=pods(95)), "MigrationStuck"),
-    "its next_resource_plan is read after a restart": (STUCK | {"next_resource_plan": None}, RolloutAction.SCAN_RESOURCE),
+        READ | running("Failed") | OTHER_FIRST | {"served_resources": {"configmaps"}},
+        RolloutAction.SCAN_RESOURCE),
+    "a stuck migration is deleted once": (then(STUCK, RolloutAction.STOP_MIGRATION,
+    next_resource_plan=pods(95)), "MigrationStuck"),
+    "its next_resource_plan is read after a restart": (STUCK | {"next_resource_plan": None},
+    RolloutAction.SCAN_RESOURCE),
     "with nothing left it needs no room": (
         then(STUCK, RolloutAction.SCAN_RESOURCE, next_resource_plan=None, usage=None), "MigrationStuck"),
     "an audit does not come before a step": (CLEARED | {"may_audit": True}, RolloutAction.START_MIGRATION),
