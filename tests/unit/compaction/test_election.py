@@ -62,13 +62,17 @@ def test_the_request_is_one_txn_on_the_version_of_the_one_key() -> None:
         (
             ElectionState(),
             # The operand of a comparison is there also where it is 0: it is of a oneof.
-            f"0a13 1a0f{COMPACT_REV_KEY.hex()} 2000 1216 1214 0a0f{COMPACT_REV_KEY.hex()} 120130 1a13 "
-            f"0a11 0a0f{COMPACT_REV_KEY.hex()}",
+            (
+                f"0a13 1a0f{COMPACT_REV_KEY.hex()} 2000 1216 1214 0a0f{COMPACT_REV_KEY.hex()} 120130 1a13 "
+                f"0a11 0a0f{COMPACT_REV_KEY.hex()}"
+            ),
         ),
         (
             ElectionState(3, 1200),
-            f"0a131a0f{COMPACT_REV_KEY.hex()}2003 12191217 0a0f{COMPACT_REV_KEY.hex()}120431323030 "
-            f"1a130a11 0a0f{COMPACT_REV_KEY.hex()}",
+            (
+                f"0a131a0f{COMPACT_REV_KEY.hex()}2003 12191217 0a0f{COMPACT_REV_KEY.hex()}120431323030 "
+                f"1a130a11 0a0f{COMPACT_REV_KEY.hex()}"
+            ),
         ),
     ],
 )

@@ -140,7 +140,9 @@ STEPS = {
     "members.damage_findings": [
         DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"), only_member("another backup"),
     ],
-    "members.connection_failure_finding": [anew("only the endpoints of one"), STOPPED, only_member("does not start")],
+    "members.connection_failure_finding": [
+        anew("only the endpoints of one"), STOPPED, only_member("does not start"),
+    ],
     "members.unreachable_member_findings": [EXPIRED, LOOK, waiting("Wait for etcd")],
     "members._after_return": [Followed("test_a_member_that_has_missed_the_rescue_is_defragmented")],
     "members._while_missing": [LOOK, down("defrag --accept-down")],
@@ -179,7 +181,9 @@ STEPS = {
     "host_steps._raise_quota": [LARGER, LARGER, "It is the two steps before it."],
     "host_steps._start_with_room": [SERVICE, AGAIN, AGAIN],
     "host_steps._rescue_if_armed": [LARGER],
-    "rescue_steps.note_if_alarm_is_not_stored": [Followed("test_a_full_k3s_without_an_alarm_keeps_its_quota_too")],
+    "rescue_steps.note_if_alarm_is_not_stored": [
+        Followed("test_a_full_k3s_without_an_alarm_keeps_its_quota_too"),
+    ],
     "host_steps._remove_cause": [AGAIN],
     "host_steps._keep_quota": [SERVICE, KEPT, SERVICE, SERVICE],
     "host_steps._make_room": [KEPT, AGAIN],

@@ -31,7 +31,10 @@ _PROBES_PER_SERVER: Final = 8
 # From 1.38 on, the watch cache answers a GET (ConsistentGetFromCache). A list of that one name, at a revision
 # that no cache has, still asks etcd for the same key.
 _FIRST_MINOR_WITH_CACHED_GET: Final = 38
-_AT_FIRST_REVISION: Final = f"fieldSelector=metadata.name%3D{PROBE_OBJECT_NAME}&resourceVersion=1&resourceVersionMatch=Exact"
+_AT_FIRST_REVISION: Final = (
+    f"fieldSelector=metadata.name%3D{PROBE_OBJECT_NAME}"
+    "&resourceVersion=1&resourceVersionMatch=Exact"
+)
 
 ProbeCounter = Callable[[str], Awaitable[int]]
 """How many requests for a key all gateways have counted."""

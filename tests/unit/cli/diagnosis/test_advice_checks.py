@@ -18,7 +18,7 @@ from tests.unit.diagnosis.diagnosing import MIB, member
     ("changes", "verbs"),
     [
         ({}, ["defrag"]),
-        ({"pause_message": "it is pause_message"}, ["defrag"]),
+        ({"pause_message": "it is paused"}, ["defrag"]),
         ({"max_turn": 10.0}, ["compact", "defrag"]),
         ({"volume_size": 2500 * MIB}, ["compact", "defrag"]),
     ],

@@ -39,7 +39,7 @@ CASES = {
     "below 80 %": (0.7, FAST, {}, SkipReason.NOT_DUE),
     "nothing in the way": (0.85, FAST, {}, GOAL),
     "all must be kept": (0.85, FAST, {"retention": Retention(2000, 2000)}, SkipReason.TOO_YOUNG),
-    "compacted_revision just now": (0.85, FAST, {"compacted_revision": 1000}, SkipReason.TOO_YOUNG),
+    "compacted just now": (0.85, FAST, {"compacted_revision": 1000}, SkipReason.TOO_YOUNG),
     "the regular round comes in time": (0.85, SLOW, KEY, SkipReason.OTHERS_TURN),
     "it comes too late": (0.85, FAST, KEY, GOAL),
     "steps follow each other": (0.85, SLOW, KEY | {"has_steps_left": True}, GOAL),

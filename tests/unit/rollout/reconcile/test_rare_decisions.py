@@ -58,7 +58,7 @@ ROWS = {
         READ | back_at("Migrating") | with_frame("pods"), RolloutAction.SCAN_RESOURCE),
     "what is not served may stay uncompressed": (then(CONFIRMED, RolloutAction.PLAN, plan=(pods(1),)),
     "Complete"),
-    "what is no longer served_resources may have frames": (READ | {"served_resources": ()},
+    "what is no longer served may have frames": (READ | {"served_resources": ()},
     RolloutAction.SCAN_RESOURCE),
     "or has none": (SCANNED | {"served_resources": (), "next_resource_plan": None}, "ResourceMigrated"),
     "a failed resource does not come first again": (
@@ -66,7 +66,7 @@ ROWS = {
         RolloutAction.SCAN_RESOURCE),
     "a stuck migration is deleted once": (then(STUCK, RolloutAction.STOP_MIGRATION,
     next_resource_plan=pods(95)), "MigrationStuck"),
-    "its next_resource_plan is read after a restart": (STUCK | {"next_resource_plan": None},
+    "its size is read after a restart": (STUCK | {"next_resource_plan": None},
     RolloutAction.SCAN_RESOURCE),
     "with nothing left it needs no room": (
         then(STUCK, RolloutAction.SCAN_RESOURCE, next_resource_plan=None, usage=None), "MigrationStuck"),
