@@ -1,12 +1,12 @@
 """Checks whether the compactions that other clients announce in `compact_rev_key` are really carried out.
 
-The winner of an election writes a revision into that key, and then compacts to it. But it may lack the right
-to compact, and a mirror copies the key without the compaction. So an *announcement* stays pending until etcd
-shows the compaction. `Progress` adds the announcements. Only the operator's leading replica calls `confirm`.
+Once an interval, API servers and other compactors hold an election. The winner announces a revision by writing
+it into that key, and then compacts to it. But it may lack the right to compact, and a mirror copies the key
+without the compaction. If we trusted the key, we would report that all is well while history fills etcd.
 
-The `observer` observes how far etcd is compacted. Its `evidence` is None before the first observation. Then
-`evidence.revision` is known to be compacted, and `evidence.oldest_readable_revision` is a revision that could
-still be read.
+So an announcement stays pending until etcd shows the compaction. That costs no request if the
+`CompactionObserver`, which follows how far etcd is compacted, has seen it for a health check. Otherwise we
+ask etcd. If an announcement is not carried out after two intervals, compaction is reported as broken.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from etcdmaint.clock import Clock
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import voter_clients
-from etcdmaint.health.compacted import CompactionObserver, compacted_revision_in
+from etcdmaint.health.compacted import CompactionEvidence, CompactionObserver, compacted_revision_in
 from etcdmaint.health.survey import METRICS_SECONDS
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.cluster import ClusterClient
 
 ROUND_SECONDS: Final = 5.0
-"""How long a round may take."""
+"""How long the election and the winner's request to compact may take together."""
 _MAX_PENDING: Final = 16
 
 
@@ -48,30 +48,33 @@ class Announcement:
 class AnnouncementTracker:
     """The compactions of one store that are known to be carried out, and the announcements after them.
 
-    `record_compaction` sets `is_current` and clears `is_broken`. `confirm` does the reverse when etcd
-    shows that an overdue announcement is not carried out. Neither is set while nothing is known yet.
+    Compaction is in one of three states:
+
+    - `is_current`, from the moment that a compaction is confirmed;
+    - `is_broken`, once etcd shows that an overdue announcement is not carried out;
+    - neither, while we do not know: at the start, and after `require_new_confirmation`.
     """
 
     clock: Clock
     revision: int = 0
     """History is compacted at least this far."""
     at: datetime | None = None
-    """When the last of them was made."""
+    """When the last confirmed compaction was made."""
     is_current: bool = False
-    """Whether one was made since the start, and since the last stall."""
     is_broken: bool = False
-    """Whether etcd has shown that no announcement of the last two intervals is carried out."""
     error: EtcdError | None = None
     """Why etcd could not be asked about an overdue announcement."""
     is_followed: bool = False
-    """Whether this replica confirms announcements."""
+    """Whether `confirm` is being called. Only the operator's leading replica does that."""
     pending: list[Announcement] = field(default_factory=list)
     _has_baseline: bool = False
     """Whether etcd's compacted revision was seen once, so that a later one can show progress."""
     _asked_for: Announcement | None = None
     """The announcement about which etcd was asked last."""
     _reported_revision: int = 0
+    """The last `revision` that was passed to the observer."""
     _voter_index: int = 0
+    """Selects the voter to read from. Each error moves on to the next."""
 
     def announce(self, revision: int, at: datetime | None) -> None:
         """Add a revision that another client has written into the key to the pending ones."""
@@ -86,6 +89,10 @@ class AnnouncementTracker:
         self.is_current = True
         self.is_broken = False
         self.error = None
+
+    def require_new_confirmation(self) -> None:
+        """Stop counting earlier compactions as a sign that compaction works, because it has stalled since."""
+        self.is_current = False
 
     def restart_waits(self) -> None:
         """Start the wait for each pending announcement again, because the interval has changed."""
@@ -113,23 +120,15 @@ class AnnouncementTracker:
         self.is_followed = True
         if observer.evidence is not None:
             self._apply_observation(observer)
-            # Pass each compacted revision to the witness only once. It may learn of a restore before the next
-            # round does, and must not get the revision from before the restore again.
-            if self.revision > self._reported_revision:
-                self._reported_revision = self.revision
-                observer.record(self.revision, current_revision, self._now)
+            self._report_to(observer, current_revision)
         if not self.pending:
             return
         oldest = self.pending[0]
-        waited = self.clock.monotonic() - oldest.since
-        is_overdue = waited > 2 * interval + ROUND_SECONDS
-        newest = self._newest()
-        # While compactions are current, the observer gets one interval to see the next one without a request.
-        is_wanted = not self.is_current or waited > interval + ROUND_SECONDS
-        is_new = newest is not None and newest != self._asked_for
-        is_undecided = not self.is_broken and (self.error is None or self.error.retryable)
-        # Ask once for each announcement that needs it, and ask about an overdue one until there is a verdict.
-        if not ((is_wanted and is_new) or (is_overdue and is_undecided)):
+        waited_seconds = self.clock.monotonic() - oldest.since
+        is_overdue = waited_seconds > 2 * interval + ROUND_SECONDS
+        newest = self._newest_due()
+        needs_verdict = is_overdue and self._lacks_verdict
+        if not (needs_verdict or self._needs_first_check(newest, waited_seconds, interval)):
             return
         self._asked_for = newest
         try:
@@ -145,11 +144,35 @@ class AnnouncementTracker:
             self.is_broken = True
             self.is_current = False
 
+    def _report_to(self, observer: CompactionObserver, current_revision: int) -> None:
+        """Tell the observer of a compaction that it may not have seen, such as our own.
+
+        Each revision is passed only once. The observer may learn of a restore from a snapshot before we do, and
+        must not get the revision from before the restore again.
+        """
+        if self.revision > self._reported_revision:
+            self._reported_revision = self.revision
+            observer.record(self.revision, current_revision, self._now)
+
+    def _needs_first_check(
+        self, announcement: Announcement | None, waited_seconds: float, interval: float
+    ) -> bool:
+        """Return whether to ask etcd about an announcement now. Before any is overdue, each is checked once."""
+        if announcement is None or announcement == self._asked_for:
+            return False
+        # While compaction works, the observer gets one interval to see the next one without our request.
+        return not self.is_current or waited_seconds > interval + ROUND_SECONDS
+
+    @property
+    def _lacks_verdict(self) -> bool:
+        """Whether compaction is not known to be broken yet, and asking etcd again could tell."""
+        return not self.is_broken and (self.error is None or self.error.retryable)
+
     @property
     def _now(self) -> float:
         return self.clock.now().timestamp()
 
-    def _newest(self) -> Announcement | None:
+    def _newest_due(self) -> Announcement | None:
         """Return the last announcement whose winner has had the time to compact."""
         *earlier, last = self.pending
         if self.clock.monotonic() - last.since >= ROUND_SECONDS:
@@ -167,22 +190,19 @@ class AnnouncementTracker:
     ) -> None:
         """Find out whether `wanted` is carried out, by /metrics or by a read. Raises EtcdError."""
         voters = voter_clients(cluster)
-        by_metrics = await _read_metrics(cluster, list(voters), wanted.revision)
+        compacted_by_metrics = await _read_metrics(cluster, list(voters), wanted.revision)
         member = list(voters.values())[self._voter_index % len(voters)]
-        if by_metrics is not None:
-            observer.record(by_metrics, current_revision, self._now)
+        if compacted_by_metrics is not None:
+            observer.record(compacted_by_metrics, current_revision, self._now)
         elif observer.evidence is None:
             await observer.poll(member, COMPACT_REV_KEY, current_revision, self._now)
         self._apply_observation(observer)
-        # The only member with /metrics may lag, so a read has the last word.
-        needs_read = by_metrics is None or is_overdue
+        # The only member with /metrics may lag, so /metrics alone cannot show that compaction is broken.
+        needs_read = compacted_by_metrics is None or is_overdue
         observed = observer.evidence
-        if (
-            needs_read
-            and observed
-            and wanted in self.pending
-            and wanted.revision > observed.oldest_readable_revision
-        ):
+        can_read_confirm = observed and wanted.revision > observed.oldest_readable_revision
+        if needs_read and can_read_confirm and wanted in self.pending:
+            # etcd refuses a read just below the announced revision if the compaction was carried out.
             await observer.is_compacted(member, COMPACT_REV_KEY, wanted.revision - 1, self._now)
             self._apply_observation(observer)
 
@@ -191,20 +211,31 @@ class AnnouncementTracker:
         if (observed := observer.evidence) is None:
             return
         done = [each for each in self.pending if each.revision <= observed.revision]
-        if self._has_baseline:
-            # A mirror can announce what was compacted long ago, so the revision must have moved.
-            if done and observed.revision > self.revision:
-                self.record_compaction(observed.revision, done[-1].at or self.clock.now())
-            self.revision = max(self.revision, observed.revision)
+        newest_done = done[-1] if done else None
+        if not self._has_baseline:
+            self._take_baseline(observed, newest_done)
             return
+        # A mirror can announce what was compacted long ago, so the revision must have moved.
+        if newest_done and observed.revision > self.revision:
+            self.record_compaction(observed.revision, newest_done.at or self.clock.now())
+        self.revision = max(self.revision, observed.revision)
+
+    def _take_baseline(
+        self, observed: CompactionEvidence, newest_done: Announcement | None
+    ) -> None:
+        """Record the first observation, with which later ones are compared.
+
+        Its compaction may be days old. So it shows that compaction works only if its revision is exactly that
+        of an announcement which we have seen arrive.
+        """
         self._has_baseline = True
-        # The first observation shows a success only if it matches an announcement that was seen to arrive.
-        if done and done[-1].revision == observed.revision and done[-1].at:
-            self.record_compaction(observed.revision, done[-1].at)
+        if newest_done and newest_done.revision == observed.revision and newest_done.at:
+            self.record_compaction(observed.revision, newest_done.at)
         elif self.pending:
             self.is_current = False
         self._settle(observed.revision)
-        # Drop the announcements at or below the revision that was seen kept: reads cannot confirm those.
+        # A read confirms a compaction when a revision that was readable no longer is. Revisions below
+        # `oldest_readable_revision` were never seen readable, so drop the announcements that need such a read.
         self.pending = [
             each for each in self.pending if each.revision > observed.oldest_readable_revision
         ]

@@ -1,12 +1,12 @@
-"""The compaction daemon: compacts each etcd cluster once an interval, for as long as an object asks for it.
+"""The compaction daemon: compacts each etcd cluster once an interval, for as long as somebody asks for it.
 
-The operator and `etcdmaint protect` run one `Compactors`, and `join` it with a *participant* for each request.
-A `Compactor` runs a round of the election (see `election`) after each interval. It also watches the election's
-key, to learn of other compactors' rounds at once. In a *round*, it tries a compare-and-swap on that key, and
-compacts if it wins.
+API servers and other processes may compact the same etcd. So once an interval, all of them try a
+compare-and-swap on the key `compact_rev_key`, and only the winner compacts. One such election is a round.
 
-Each object has its own compactor, because two etcds can have the same cluster ID. Where two objects lead to one
-etcd, the election coordinates them.
+The operator and `etcdmaint protect` run one `Compactors`, and `join` it with a `Participant`: a connection and
+an interval. It starts a `Compactor` for each cluster, which runs the rounds, and watches the key to learn of
+other winners at once. Each Kubernetes object that asks has its own compactor, because two etcds can have the
+same cluster ID. Where two objects lead to one etcd, the election coordinates them.
 """
 
 from __future__ import annotations
@@ -57,26 +57,34 @@ class RoundCounter(Protocol):
 class Participant:
     """A request to compact a cluster every `interval` seconds. `user` is the etcd user, or "" for none.
 
-    `owner` names the object that asks. Participants with the same owner and cluster ID share a compactor, which
-    takes the shortest of their intervals. A round is skipped if any participant's `is_wanted`, or the
-    `has_room` of the one in use, returns False. `require_room` is passed to `run_round`.
+    Participants with the same owner and cluster ID share a compactor, which takes the shortest interval.
     """
 
     cluster: ClusterClient
     interval: float
     user: str = ""
     owner: tuple[str, ...] = ()
+    """The namespace, name and kind of the object that asks. Empty outside the operator."""
     has_room: Callable[[], Awaitable[bool]] | None = None
+    """Asked before a round, which is skipped if the pages that a compaction copies may exceed the quota."""
     is_wanted: Callable[[], Awaitable[bool]] | None = None
+    """Asked of all participants before a round, which is skipped if any says no."""
     require_room: Callable[[MemberClient, int], Awaitable[None]] | None = None
+    """Called only under NOSPACE, with the revision to compact to. Raises EtcdError if a disk could fill."""
 
 
 class Compactor:
     """Takes part in the election of one cluster. `progress` has what it knows of that cluster's compaction.
 
     Two tasks run side by side. `_run_rounds` carries `state` from round to round: the key's expected version,
-    and the revision to which the next round compacts if it wins. `_watch` only informs `progress`. Setting
-    `_restart_interval` begins the wait anew, without a round.
+    and the revision to which the next round compacts if it wins. `_watch` only informs `progress`.
+
+    Both use the connection of the last of the `participants`, and that list is reordered to choose another:
+
+    - If a connection fails in either task, `_try_another` moves it to the front. No reordering awaits anything,
+      so the tasks need no lock for it.
+    - If etcd denies reading the key, `try_new_connection` moves each untried connection to the end as it joins,
+      so that corrected credentials take effect without waiting for an interval.
     """
 
     def __init__(self, first: Participant, clock: Clock, count: RoundCounter) -> None:
@@ -90,6 +98,7 @@ class Compactor:
         self._first_voter = 0
         self._last_thorough_comparison = -math.inf
         self._restart_interval = asyncio.Event()
+        """Set to begin the wait for the next round anew, without running one."""
         self._is_denied = False
         """Whether a connection may not read the key, and none has read it since."""
         self._denied: dict[Participant, ClusterClient] = {}
@@ -116,6 +125,17 @@ class Compactor:
             self.participants.remove(participant)
             self.participants.append(participant)
             self._restart_interval.set()
+
+    def _record_denial(self, participant: Participant, cluster: ClusterClient) -> None:
+        """Remember that this connection may not read the key, so that `try_new_connection` skips it."""
+        self._is_denied = True
+        if participant in self.participants:  # It may have left during the request.
+            self._denied[participant] = cluster
+
+    def _end_denial(self) -> None:
+        """Stop looking for another connection, because the present one has read the key."""
+        self._is_denied = False
+        self._denied.clear()
 
     def remove(self, participant: Participant) -> None:
         """Forget a participant and its connection."""
@@ -152,32 +172,23 @@ class Compactor:
         participant = self.in_use
         cluster = participant.cluster
         try:
-            _, (kv, head) = await ask_any_voter(cluster, read_key)
+            _, (kv, current_revision) = await ask_any_voter(cluster, read_key)
         except PermissionDenied as error:
             # The operator then reports the denial at once, and reads the Secrets again.
             self.progress.error = error
-            self._is_denied = True
-            if participant in self.participants:
-                self._denied[participant] = cluster
+            self._record_denial(participant, cluster)
         except EtcdError:
             pass
         else:
-            self.state = ElectionState(kv.version if kv else 0, head)
+            self.state = ElectionState(kv.version if kv else 0, current_revision)
             if self._is_denied:
                 self._end_denial()
                 self.progress.error = None
 
-    def _end_denial(self) -> None:
-        self._is_denied = False
-        self._denied.clear()
-
     async def _run_round(self) -> None:
         """Run one round unless it must be skipped, and log, count and record its result."""
-        if not all(
-            await asyncio.gather(
-                *(each.is_wanted() for each in self.participants if each.is_wanted)
-            )
-        ):
+        checks = [each.is_wanted() for each in self.participants if each.is_wanted]
+        if not all(await asyncio.gather(*checks)):
             return
         try:
             if self.in_use.has_room and not await self.in_use.has_room():
@@ -196,6 +207,10 @@ class Compactor:
             return
         except EtcdError as error:
             outcome = Round(RoundResult.ERROR, self.state, error=error)
+        self._record_outcome(outcome)
+
+    def _record_outcome(self, outcome: Round) -> None:
+        """Count and log a finished round, and keep its state for the next one."""
         self._count(format_id(self.cluster_id), outcome.result, 1, *self.owner)
         log_fields = {"cluster": format_id(self.cluster_id), "result": outcome.result.value}
         # etcd is at a lower revision than at the last round.
@@ -212,7 +227,8 @@ class Compactor:
         # RAW is a compaction without the election, because etcd refuses the election's write under NOSPACE.
         elif outcome.result in (RoundResult.WON, RoundResult.RAW):
             # Two etcds can have the same cluster ID, so the line also names the object that asks.
-            owner = {"object": "/".join(self.owner[:2])} if self.owner else {}
+            namespace_and_name = self.owner[:2]
+            owner = {"object": "/".join(namespace_and_name)} if self.owner else {}
             log.info("compacted", extra={**owner, **log_fields, "revision": outcome.revision})
         self.state = outcome.state
         # The round has learned etcd's revision, so this connection may read the key.
@@ -249,12 +265,12 @@ class Compactor:
 
     async def _follow(self, voter: MemberClient) -> None:
         """Pass the key, and then every change of it, to `progress`, until the watch ends."""
-        kv, head = await read_key(voter)
-        await self._key_read(kv, kv.mod_revision if kv else head, head)
+        kv, current_revision = await read_key(voter)
+        await self._key_read(kv, kv.mod_revision if kv else current_revision, current_revision)
         # The key's value is no valid revision.
-        if announced_revision(kv, head) is None:
+        if announced_revision(kv, current_revision) is None:
             return
-        async with voter.watch(COMPACT_REV_KEY, start_revision=head) as changes:
+        async with voter.watch(COMPACT_REV_KEY, start_revision=current_revision) as changes:
             async for batch in changes:
                 if batch.events:
                     last = batch.events[-1].kv
@@ -342,9 +358,8 @@ class Compactors:
         while True:
             try:
                 await compactor.run()
-            except (
-                Exception
-            ):  # the outermost shell of one cluster: the others go on, and so does it
+            except Exception:
+                # A bug in one cluster's compactor must not stop the others, nor this one for good.
                 log.exception(
                     "a fault while compacting", extra={"cluster": format_id(compactor.cluster_id)}
                 )

@@ -4,7 +4,8 @@ The rules are those of kube-apiserver's compact.go, because API servers take par
 interval, each compactor tries a compare-and-swap on the version of the key `compact_rev_key`. The one that
 succeeds has won. It stores the revision that it saw one interval ago in the key, and compacts to it.
 
-Begin with `run_round`. The daemon in `compactor`, the commands and early compaction use this module.
+Begin with `run_round`. It departs from kube-apiserver where that would leave etcd uncompacted: under NOSPACE,
+which makes etcd refuse the election, and for a user who may write the key but not compact.
 """
 
 from __future__ import annotations
@@ -37,6 +38,14 @@ OTHERS_TIMEOUT_SECONDS = 60.0
 """Seconds to wait for each member to finish a compaction that etcd has already accepted."""
 ALWAYS_COMPACTED = -1
 """A revision for which etcd checks the caller's role, and then answers that it is compacted."""
+
+_IMPOSSIBLE_VERSION = -1
+_EMPTY_STORE_REVISION = 1
+_COMMITS_UNTIL_SPACE_SHOWS = 3
+"""How many commits it can take until dbSizeInUse shows what a compaction has freed.
+
+bbolt releases freed pages at the next commit, or at the second if a read is still open. One more counts them.
+"""
 
 _DECIMAL = re.compile(rb"[+-]?[0-9]{1,19}")
 
@@ -74,7 +83,11 @@ class ElectionState:
 
 @dataclass(frozen=True, slots=True)
 class Round:
-    """The outcome of a round, with the `state` for the next one."""
+    """The outcome of a round, with the `state` for the next one.
+
+    `result` is the summary. The other fields are facts that the round has learned on its way, which hold even
+    if it then ended in an error.
+    """
 
     result: RoundResult
     state: ElectionState
@@ -102,21 +115,25 @@ def election_txn(state: ElectionState) -> tuple[list[Compare], list[Op], list[Op
 
 def decide(state: ElectionState, answer: TxnResult) -> Round:
     """Return the round that the transaction's answer means. It sends nothing: a winner has yet to compact."""
-    head = answer.header.revision
+    current_revision = answer.header.revision
     swapped = answer.succeeded
-    if head < state.revision:
+    if current_revision < state.revision:
         # Restored from a snapshot: neither the version nor the revision that we know are of this store.
         result = RoundResult.BOOTSTRAP if swapped else RoundResult.LOST
         return Round(result, ElectionState(), wrote_key=swapped, store_was_restored=True)
     if swapped:
         result = RoundResult.WON if state.revision else RoundResult.BOOTSTRAP
         return Round(
-            result, ElectionState(state.version + 1, head), wrote_key=True, key_revision=head
+            result,
+            ElectionState(state.version + 1, current_revision),
+            wrote_key=True,
+            key_revision=current_revision,
         )
     response = answer.responses[0] if answer.responses else None
     kv = response.kvs[0] if isinstance(response, RangeResult) and response.kvs else None
     return replace(
-        _round_after_read(RoundResult.LOST, kv, head), revision=announced_revision(kv, head) or 0
+        _round_after_read(RoundResult.LOST, kv, current_revision),
+        revision=announced_revision(kv, current_revision) or 0,
     )
 
 
@@ -163,37 +180,48 @@ async def run_round(
     Under NOSPACE it compacts without the election, and waits for the `others` to finish too. `require_room`
     then gets the revision first, and can prevent the compaction by raising an EtcdError.
 
-    An error leaves the state as it was, unless the Txn had been answered. With `once`, no round follows, so the
-    key is not created in an etcd that stores no Kubernetes.
+    An error leaves the state as it was, unless the Txn had been answered.
+
+    `once` is for a single compaction that no round follows. It does not create the key in an etcd that stores
+    no Kubernetes, because only API servers would read the key.
     """
-    keyless = once and not (state.version or await may_store_kubernetes(member, timeout))
+    must_not_create_key = (
+        once and not state.version and not await may_store_kubernetes(member, timeout)
+    )
     try:
         if state.may_not_compact:
-            # Test the right to compact before contending again. Revision 1 is the empty store, so this
-            # removes nothing.
-            with contextlib.suppress(RevisionCompacted):
-                await member.compact(1, timeout=timeout)
+            await _require_right_to_compact(member, timeout)
             state = replace(state, may_not_compact=False)
-        # No key has the version -1, so a `keyless` transaction fails its comparison, and only reads the key.
-        # The answer still shows NOSPACE, a restore and another compactor.
-        answer = await member.txn(
-            *election_txn(ElectionState(-1) if keyless else state), timeout=timeout
-        )
+        # With an impossible version the comparison fails, so the transaction only reads the key. Its answer
+        # still shows NOSPACE, a restore and another compactor.
+        sent_state = ElectionState(version=_IMPOSSIBLE_VERSION) if must_not_create_key else state
+        answer = await member.txn(*election_txn(sent_state), timeout=timeout)
     except SpaceExceeded as refusal:
         outcome = await _without_election(member, others, state, refusal, timeout, require_room)
         return replace(outcome, nospace=True)
     except EtcdError as error:
         return Round(RoundResult.ERROR, state, error=error)
-    outcome = decide(state, answer)
-    # `decide` takes the failed comparison for a loss. But if the key is still absent (version 0), nobody else
-    # contends, and the round is won unless the store was restored.
-    if keyless and not (outcome.store_was_restored or outcome.state.version):
-        outcome = replace(outcome, result=RoundResult.WON)
+    outcome = _decide_without_write(state, answer) if must_not_create_key else decide(state, answer)
     if outcome.result is not RoundResult.WON:
         return outcome
     return await _await_compaction(
         member.compact(state.revision, timeout=timeout), state.revision, outcome
     )
+
+
+async def _require_right_to_compact(member: MemberClient, timeout: float | None) -> None:
+    """Raise PermissionDenied if etcd does not let this user compact. The test removes no history."""
+    with contextlib.suppress(RevisionCompacted):
+        await member.compact(_EMPTY_STORE_REVISION, timeout=timeout)
+
+
+def _decide_without_write(state: ElectionState, answer: TxnResult) -> Round:
+    """Like `decide`, for a transaction that only read the key. If there is no key, nobody contends: we win."""
+    outcome = decide(state, answer)
+    key_exists = outcome.state.version != 0
+    if key_exists or outcome.store_was_restored:
+        return outcome
+    return replace(outcome, result=RoundResult.WON)
 
 
 async def run_round_on_any_voter(
@@ -222,14 +250,15 @@ async def run_round_on_any_voter(
 async def wait_for_compaction(members: Iterable[MemberClient], timeout: float) -> None:
     """Return when these voters have finished every compaction that any client has asked for.
 
-    It sends physical compactions that etcd must refuse. A member does so only after the compactions before
-    them, and then commits. Raises the first EtcdError, once all members have answered.
+    etcd has no request for this. But a member refuses a physical compaction to an old revision only after it
+    has finished the earlier compactions, and it then commits. We need those commits too: a full etcd accepts
+    no writes and so commits nothing by itself, and would go on reporting its old dbSizeInUse.
+
+    Raises the first EtcdError, once all members have answered.
     """
 
     async def wait(member: MemberClient) -> None:
-        # A full etcd commits nothing by itself. Freed pages are released by one commit, or by the second if
-        # the last read is still open, and are counted by the next.
-        for _ in range(3):
+        for _ in range(_COMMITS_UNTIL_SPACE_SHOWS):
             with contextlib.suppress(RevisionCompacted):
                 await member.compact(ALWAYS_COMPACTED, physical=True, timeout=timeout)
 
@@ -282,12 +311,12 @@ async def _without_election(
     updates the key.
     """
     try:
-        kv, head = await read_key(member, timeout=timeout)
+        kv, current_revision = await read_key(member, timeout=timeout)
     except EtcdError as error:
         return Round(RoundResult.ERROR, state, error=error)
-    if head < state.revision:
+    if current_revision < state.revision:
         return Round(RoundResult.ERROR, ElectionState(), store_was_restored=True, error=refusal)
-    outcome = _round_after_read(RoundResult.RAW, kv, head)
+    outcome = _round_after_read(RoundResult.RAW, kv, current_revision)
     # Before the first round, or after a restore, there is no revision of one interval ago to compact to.
     if state.revision == 0:
         return replace(outcome, result=RoundResult.ERROR, error=refusal)

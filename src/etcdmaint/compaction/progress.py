@@ -1,12 +1,12 @@
 """Keeps what a compactor has learned of its cluster: how far it is compacted, by whom, and whether that stalls.
 
-The compactor feeds it with its own rounds, and with each change of the key `compact_rev_key`. The operator
-reads it for the status and the metrics. The key *announces* a compaction before it is carried out, so another
-client's write shows only that the election goes on.
-`Progress.announcements` has what etcd is known to have done.
-It `is_current` if a compaction was confirmed since the start and the last stall, and `is_broken` if etcd has
-carried out no announcement for two intervals. A *round* is one election, which is `wrote_key` if this compactor
-has written the key.
+An etcd that nobody compacts fills up, so the operator shows this in the status and the metrics. Several
+compactors, such as API servers, may share the work. Once an interval they hold an election, called a round. The
+winner writes a revision into the key `compact_rev_key`, and then compacts to it.
+
+So news arrives in two ways. `record_round` gets our own rounds, in which etcd itself confirms our compaction.
+`record_key_read` gets what others write into the key. That only announces a compaction, so it is handed to an
+`AnnouncementTracker`, which checks that the compaction follows.
 """
 
 from __future__ import annotations
@@ -38,6 +38,7 @@ class Progress:
     revision: int = 0
     """The newest revision that this compactor has compacted, or another has announced. It never falls."""
     key_version: int = 0
+    """etcd's version of the key, which counts its writes; 0 while there is no key."""
     key_revision: int = 0
     """The store's revision at which the key was written last; 0 before it was read."""
     own_key_revision: int = 0
@@ -52,15 +53,17 @@ class Progress:
     error: EtcdmaintError | None = None
     """Why the last round failed."""
     announcements: AnnouncementTracker = field(init=False)
-    _expected_from: float = field(init=False)
+    """Knows which compactions etcd has really carried out."""
+    _gap_started_at: float = field(init=False)
     """The monotonic time from which the gap until the next compaction counts."""
-    """Whether this compactor won its last round."""
 
     def __post_init__(self) -> None:
-        self._expected_from = self.clock.monotonic()
-        is_current = self.advanced_at is not None
+        self._gap_started_at = self.clock.monotonic()
         self.announcements = AnnouncementTracker(
-            self.clock, self.revision, self.advanced_at, is_current
+            self.clock,
+            revision=self.revision,
+            at=self.advanced_at,
+            is_current=self.advanced_at is not None,
         )
 
     @property
@@ -70,45 +73,47 @@ class Progress:
 
     @property
     def stalled(self) -> bool:
-        """Whether nothing was compacted for more than two intervals."""
-        gap = self.clock.monotonic() - self._expected_from
+        """Whether two intervals have passed without a compaction, or without an announced one being made."""
+        gap = self.clock.monotonic() - self._gap_started_at
         return self.announcements.is_broken or gap > longest_gap_seconds(self.interval)
 
     def change_interval(self, interval: float) -> None:
         """Take a new interval, and count the gap until the next compaction from now."""
         if self.stalled:  # another interval does not show that compaction works again
             self.advanced_at = None
-            self.announcements.is_current = False
+            self.announcements.require_new_confirmation()
         self.announcements.restart_waits()
         self.interval = interval
-        self._expected_from = self.clock.monotonic()
+        self._gap_started_at = self.clock.monotonic()
 
     def record_key_read(self, version: int, key_revision: int, revision: int) -> None:
-        """Record a read of the key, which was written at `key_revision`. An older read is ignored.
+        """Record a read of the key, which was written at `key_revision`.
 
-        `revision` is what the key announces as compacted, or 0 if its value is invalid.
+        `revision` is what the key announces as compacted, or 0 if its value is invalid. Both the watch and our
+        own rounds read the key, so the same write can arrive twice, or after a newer one. It is then ignored.
         """
         if key_revision <= self.key_revision:
             return
-        first = self.key_revision == 0
+        is_first_read = self.key_revision == 0
         self.key_version = version
         self.key_revision = key_revision
         # The first read does not show when the key was written, so it is no sign that the election goes on.
-        if first:
+        if is_first_read:
             if revision > self.revision:
                 self.revision = revision
-                self.announcements.announce(revision, None)
+                self.announcements.announce(revision, at=None)
             return
-        if version:
+        if version:  # 0 means that the key was deleted.
             self.last_seen_at = self.clock.now()
         if revision > self.revision:
+            # `_advance` ends the gap, but a mere announcement must not make compaction look healthy again.
             if self.stalled:
-                self.announcements.is_current = False
+                self.announcements.require_new_confirmation()
             self.announcements.announce(revision, self.clock.now())
             self._advance(revision)
 
     def record_round(self, finished_round: Round) -> None:
-        """Record how a round of this compactor has ended. `finished_round` is that round's outcome."""
+        """Record what a round of this compactor has learned of the key, and what it has compacted."""
         self.error = finished_round.error
         self.nospace = finished_round.nospace
         lost = finished_round.result is RoundResult.LOST
@@ -117,10 +122,11 @@ class Progress:
             self.key_revision = self.own_key_revision = finished_round.key_revision
             self.last_won_at = self.last_seen_at = self.clock.now()
         elif finished_round.key_revision:
+            # The round has only read the key, because it lost or because NOSPACE is armed.
             self.record_key_read(
-                finished_round.state.version,
-                finished_round.key_revision,
-                finished_round.revision if lost else 0,
+                version=finished_round.state.version,
+                key_revision=finished_round.key_revision,
+                revision=finished_round.revision if lost else 0,
             )
         # A loser's revision is only the winner's announcement. Any other is confirmed by etcd's answer.
         if finished_round.revision and not lost:
@@ -128,6 +134,7 @@ class Progress:
             self.announcements.record_compaction(finished_round.revision, self.clock.now())
 
     def _advance(self, revision: int) -> None:
+        """Record a compaction that was made or announced now, and count the next gap from here."""
         self.revision = max(self.revision, revision)
         self.advanced_at = self.clock.now()
-        self._expected_from = self.clock.monotonic()
+        self._gap_started_at = self.clock.monotonic()

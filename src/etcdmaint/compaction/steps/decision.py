@@ -1,19 +1,14 @@
-"""Decides how many revisions one compaction has room for: all, a smaller step, or none, and why. Pure.
+"""Decides how many revisions etcd can compact at once without running out of space. Does no I/O.
 
-A compaction *copies* each page from which it deletes a revision, so the file can grow before any page is free.
-The *room* is the space for those copies: in the quota, or on the disks once etcd is full.
+A compaction needs space before it frees any. etcd's storage (bbolt) is copy-on-write: to delete an old revision
+from a page, it writes a copy of that page with the values that remain, and can reuse the old page only some
+commits later. So dbSize can grow during a compaction, and raise NOSPACE in an etcd that is near its quota.
 
-The rounds of `protect`, `compact` and its advice, purges, migrations, early compaction and the rescue all use
-`allowed_compaction`. Each chooses how much room to offer, and whether to wait, warn or refuse. A
-caller can first leave out what is costly to measure: if all fits without it, the measurement is not needed. All
-sizes are in bytes.
+If the copies for all the history may not fit, the remedy is to compact in steps, the oldest revisions first.
+For example, among values of 100 KiB, deleting one revision may copy three of them. With 100 MiB to spare, one
+compaction can then delete about 340 revisions.
 
-The `HistoryToCompact` is the history to compact: the `revisions_to_compact` oldest of the `total_revisions`
-revisions. `ValueSizes.size_counts` are pairs of a value's size and the number of such values.
-A *step* compacts only the oldest revisions.
-
-An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near. A
-*rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+Callers ask `allowed_compaction`, and decide for themselves whether to wait, warn or refuse if not all fits.
 """
 
 from __future__ import annotations
@@ -30,15 +25,17 @@ from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction
 from etcdmaint.health.room.members import MemberDisk
 from etcdmaint.quantities import format_size
 
-# etcd's default --max-request-bytes.
-_LARGEST_VALUE: Final = 3 << 19
+# 1.5 MiB, etcd's default --max-request-bytes.
+_MAX_VALUE_BYTES: Final = 1536 * 1024
 
-WORST_CASE_HISTORY: Final = HistoryToCompact(1, 1, mass_deleted_keys=UNLIMITED_KEYS)
-"""Stands in for history that was not counted. It may delete any number of keys, and has no smaller step."""
+WORST_CASE_HISTORY: Final = HistoryToCompact(
+    revisions_to_compact=1, total_revisions=1, mass_deleted_keys=UNLIMITED_KEYS
+)
+"""For a caller that has not counted the history. As a single revision, it either fits whole or not at all."""
 
 
 class LimitedBy(Enum):
-    """What keeps a compaction from taking all of the history."""
+    """What keeps a compaction from deleting all the revisions that were asked for."""
 
     QUOTA = auto()
     SNAPSHOT = auto()
@@ -47,30 +44,34 @@ class LimitedBy(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CompactionSpace:
-    """The space for a compaction's copies, and what the caller knows of the values that may be copied."""
+    """The space that a compaction may use for its page copies, and what is known about the values in etcd.
+
+    Value sizes are costly to measure. A caller can first ask without them, and measure only if not all fits.
+    """
 
     free_bytes: float = math.inf
-    """By how much the file may grow. Without a known quota, nothing limits that."""
+    """By how much the database file may grow. Infinite if no quota is known."""
     in_use: int | None = None
-    """The bytes in use. No compaction copies more."""
+    """etcd's dbSizeInUse, in bytes."""
     values: ValueSizes | None = None
-    """The live values. Until they are measured, all that is in use may be copied."""
+    """The sizes of all current values. If None, the worst is assumed: all of dbSizeInUse is copied."""
     neighbor_values: ValueSizes | None = None
-    """Those of the live values that lie next to the old revisions in the file, if a scan has found them."""
+    """The current values that lie next to old revisions in the file, if a scan has found them."""
     max_share_per_step: float = 1.0
-    """The share of `free_bytes` that a step may take if others follow.
+    """The share of `free_bytes` that one of several steps may use.
 
-    The file stays as large as it makes it.
+    dbSize does not shrink after a compaction, so a step that used it all would leave none for later work.
     """
     snapshot_in_progress: bool = False
+    """Whether a client is downloading a snapshot. Until that ends, etcd cannot reuse any page."""
     nospace_armed: bool = False
-    """Whether NOSPACE is armed. The quota then has no room left to lose, and only the `disks` count."""
     disks: Sequence[MemberDisk] = ()
+    """The members' volumes. They are checked only while NOSPACE is armed."""
 
 
 @dataclass(frozen=True, slots=True)
 class CompactionAllowance:
-    """So many `revisions` can be compacted now. If that is not all, `limited_by` and `reason` say why."""
+    """How many revisions may be compacted now. If that is not all, `limited_by` and `reason` say why."""
 
     revisions: int
     limited_by: LimitedBy | None = None
@@ -78,80 +79,97 @@ class CompactionAllowance:
 
     @property
     def covers_all(self) -> bool:
-        """Whether all that is wanted fits at once."""
+        """Whether all the revisions that were asked for fit into one compaction."""
         return self.limited_by is None
 
 
 def allowed_compaction(
-    room: CompactionSpace, to_compact: HistoryToCompact = WORST_CASE_HISTORY
+    space: CompactionSpace, history: HistoryToCompact = WORST_CASE_HISTORY
 ) -> CompactionAllowance:
-    """Return how many of the wanted revisions one compaction has room for."""
-    if room.nospace_armed:
-        for each in room.disks:
-            if shortage := _shortage(each, room.values):
+    """Return how many revisions of this history one compaction has space for."""
+    allow_all = CompactionAllowance(revisions=history.revisions_to_compact)
+    if space.nospace_armed:
+        # etcd refuses writes already, so growing past the quota does no further harm. A full disk would.
+        for member_disk in space.disks:
+            if shortage := _describe_disk_shortage(member_disk, space.values):
                 return CompactionAllowance(0, LimitedBy.DISK, shortage)
-        return CompactionAllowance(to_compact.revisions_to_compact)
-    # Even a copy of everything in use fits, or there is no quota.
-    if room.free_bytes >= (math.inf if room.in_use is None else room.in_use):
-        return CompactionAllowance(to_compact.revisions_to_compact)
-    step = _fitting(room, to_compact)
-    return (
-        CompactionAllowance(step)
-        if step == to_compact.revisions_to_compact
-        else partial_allowance(step, room)
+        return allow_all
+    # No compaction copies more than is in use.
+    max_copied_bytes = math.inf if space.in_use is None else space.in_use
+    if space.free_bytes >= max_copied_bytes:
+        return allow_all
+    revisions = _revisions_within_quota(space, history)
+    if revisions == history.revisions_to_compact:
+        return allow_all
+    return partial_allowance(revisions, space)
+
+
+def partial_allowance(revisions: int, space: CompactionSpace) -> CompactionAllowance:
+    """Return the answer for a history of which only so many `revisions` fit into the quota."""
+    if space.snapshot_in_progress:
+        # Steps work because each reuses the pages that the one before has freed. A snapshot prevents that.
+        reason = "no page is freed while a snapshot is read"
+        return CompactionAllowance(0, LimitedBy.SNAPSHOT, reason)
+    if revisions:
+        reason = "the pages that one compaction copies may not fit"
+    else:
+        reason = "no step has room for the pages that it copies"
+    return CompactionAllowance(revisions, LimitedBy.QUOTA, reason)
+
+
+def _revisions_within_quota(space: CompactionSpace, history: HistoryToCompact) -> int:
+    """Return all the revisions to compact if their copies fit, and otherwise the size of the first step."""
+    if space.values is None:
+        return 0
+    copied_by_all = space.neighbor_values or space.values
+    if history.revisions_that_fit(copied_by_all, space.free_bytes) == history.revisions_to_compact:
+        return history.revisions_to_compact
+    # A step leaves the newer part of the history in place, so it may copy old values as well as live ones.
+    copied_by_step = _with_old_values(space.values, space.in_use or 0, history)
+    step_bytes = space.max_share_per_step * space.free_bytes
+    if revisions := history.revisions_that_fit(copied_by_step, step_bytes):
+        return revisions
+    # Not even one revision fits into a step's share. To make progress, a single one may use all the space.
+    return min(1, history.revisions_that_fit(copied_by_step, space.free_bytes))
+
+
+def _with_old_values(
+    live_values: ValueSizes, db_size_in_use: int, history: HistoryToCompact
+) -> ValueSizes:
+    """Return the sizes of the live values, together with an estimate for the values of old revisions.
+
+    Only the total of the old values is known. Large values make the largest copies, so to be safe each is taken
+    to be as large as the mean revision or the largest live value, whichever is larger.
+    """
+    old_bytes = max(0, db_size_in_use - live_values.total_bytes)
+    mean_revision_bytes = min(old_bytes // history.total_revisions, _MAX_VALUE_BYTES)
+    largest_live_bytes = max((size for size, _count in live_values.size_counts), default=0)
+    old_value_bytes = max(1, mean_revision_bytes, largest_live_bytes)
+    old_value_count = old_bytes / old_value_bytes
+    return ValueSizes.from_size_counts(
+        [*live_values.size_counts, (old_value_bytes, old_value_count)]
     )
 
 
-def partial_allowance(step: int, room: CompactionSpace) -> CompactionAllowance:
-    """Return the verdict if the quota has room for no more than a `step` of the wanted revisions."""
-    if room.snapshot_in_progress:
-        # No step would free a page for the next one.
-        return CompactionAllowance(
-            0, LimitedBy.SNAPSHOT, "no page is freed while a snapshot is read"
-        )
-    if step:
-        return CompactionAllowance(
-            step, LimitedBy.QUOTA, "the pages that one compaction copies may not fit"
-        )
-    return CompactionAllowance(0, LimitedBy.QUOTA, "no step has room for the pages that it copies")
-
-
-def _fitting(room: CompactionSpace, to_compact: HistoryToCompact) -> int:
-    """Return the wanted revisions if all fit, else the revisions of one step. 0 if the values are unknown."""
-    if (values := room.values) is None:
-        return 0
-    if (
-        to_compact.revisions_that_fit(room.neighbor_values or values, room.free_bytes)
-        == to_compact.revisions_to_compact
-    ):
-        return to_compact.revisions_to_compact
-    # A step also copies old revisions that only a later step deletes, and `values` has only live ones. So add
-    # the old bytes as values of the largest plausible size: that of a mean revision, or of the largest class.
-    old_bytes = max(0, (room.in_use or 0) - values.total_bytes)
-    mean_revision_bytes = min(old_bytes // to_compact.total_revisions, _LARGEST_VALUE)
-    size = max([1, mean_revision_bytes, *(size for size, _ in values.size_counts)])
-    values = ValueSizes.from_size_counts([*values.size_counts, (size, old_bytes / size)])
-    step = to_compact.revisions_that_fit(values, room.max_share_per_step * room.free_bytes)
-    # If the step's share fits no revision, one revision may take all the room.
-    return step or min(1, to_compact.revisions_that_fit(values, room.free_bytes))
-
-
-def _shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:
+def _describe_disk_shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:
     """Return why the copies do not fit this member's disk, or "" if they do."""
     disk = member_disk.disk
-    copied = disk.status.db_size_in_use
+    copied_bytes = disk.status.db_size_in_use
     if values is not None:
-        # Unless a backup is ruled out, no copy can reuse the pages of an earlier one.
-        snapshot = backup_state(disk.metrics) is not BackupState.NO
-        copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
-    if (need := disk.space_for_copy(copied)) <= disk.free:
+        # While a backup downloads a snapshot, etcd reuses no page, so all copies add up. Assume that one is
+        # running unless the member's metrics rule it out.
+        snapshot_is_possible = backup_state(disk.metrics) is not BackupState.NO
+        estimate = copied_by_compaction(values, deleted=math.inf, snapshot=snapshot_is_possible)
+        copied_bytes = min(copied_bytes, estimate)
+    needed_bytes = disk.space_for_copy(copied_bytes)
+    if needed_bytes <= disk.free:
         return ""
     remedy = "Enlarge the volume, or delete large objects"
     if disk.leftovers:
         remedy = f"Delete {disk.leftover_names}, which a failed defragmentation has left"
     of_volume = f" of {disk.volume}" if disk.volume else ""
     return (
-        f"a compaction can need up to {format_size(need)} for the pages that it copies, and the "
+        f"a compaction can need up to {format_size(needed_bytes)} for the pages that it copies, and the "
         f"disk of member {member_disk.member} has about {format_size(disk.free)} free{of_volume}. "
         f"A full disk stops the member. {remedy}"
     )

@@ -1,12 +1,11 @@
-"""Computes how many revisions one compaction may take, so that the pages that it copies fit.
+"""Computes how many revisions one compaction may delete, so that the pages that it copies fit.
 
-A compaction copies each page from which it deletes an old value. A *step* is a compaction of only the oldest
-revisions. *Bulk* is the keys that one revision has deleted at once, as a range or with a lease. Such a revision
-makes a compaction copy far more than a usual one.
+To delete an old value, etcd writes a copy of its page with the values that remain. So a compaction grows the
+file before it frees anything, and a nearly full etcd must be compacted in steps of a few revisions each.
 
-Early compaction, migrations and purges share this rule. Each chooses how much of the room a step may use.
-
-An *early compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
+The copies depend on the number of old values, but a step is given in revisions. This file converts between the
+two. A usual revision changes one key or a few. A mass deletion (of a range, or by an expired lease) can delete
+200,000 keys in one revision, so it is counted separately. The constants are for the modules that plan steps.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, deletable_revisions, purge_reserve
 
 UNLIMITED_KEYS: Final = 1 << 32
-"""More keys than a store holds."""
+"""More keys than a store holds. It stands for a mass deletion of unknown size."""
 IDLE_SECONDS_PER_REVISION: Final = 12e-6
 """The seconds that a compaction takes for each revision in the file. etcd pauses for 10 ms after 1,000."""
 BUSY_SECONDS_PER_REVISION: Final = 25e-6
@@ -28,54 +27,57 @@ BUSY_SECONDS_PER_REVISION: Final = 25e-6
 PLANNING_SECONDS: Final = 0.5
 """The seconds before each step in which the members commit and are measured."""
 STEP_SHARE: Final = 0.5
-"""What a command's step may take of the room. The rest is left for the work that follows."""
+"""The share of the free space that one step of a command may use. The rest is for the work that follows."""
 
 
 @dataclass(frozen=True, slots=True)
 class HistoryToCompact:
-    """The history to compact: the `revisions_to_compact` oldest of the `total_revisions` revisions.
-
-    A revision changes `keys_per_revision` keys, and any one of them may have deleted `mass_deleted_keys` more.
-    `assume_snapshot` means that a backup may be running.
-    """
+    """The history to compact: the `revisions_to_compact` oldest of the `total_revisions` revisions."""
 
     revisions_to_compact: int
     total_revisions: int
     keys_per_revision: float = 1.0
+    """How many keys a usual revision changes."""
     mass_deleted_keys: int = 0
+    """How many more keys mass deletions have removed. They may all be in any one of the revisions."""
     assume_snapshot: bool = False
+    """Whether a client may be downloading a snapshot. etcd then reuses no page, so the copies need more."""
 
     @property
     def keys(self) -> int:
-        """The number of old values that the wanted revisions leave to delete."""
+        """The number of old values that a compaction of `revisions_to_compact` deletes."""
         return (
             math.ceil(self.revisions_to_compact * self.keys_per_revision) + self.mass_deleted_keys
         )
 
     def revisions_that_fit(self, values: ValueSizes, free: float) -> int:
-        """Return how many wanted revisions can be compacted, if copies of `values` may take `free` bytes."""
+        """Return how many of `revisions_to_compact` can be compacted if the copies may take `free` bytes.
+
+        `values` are the sizes of the values that may be copied. Deleting one old value can copy three of its
+        neighbors, so among values of 100 KiB, 100 MiB allow about 340 deletions. With 40 mass-deleted keys and
+        3 keys in each revision, that is (340 - 40) / 3 = 100 revisions.
+        """
         fitting_keys = deletable_revisions(values, free, self.keys, snapshot=self.assume_snapshot)
-        return (
-            self.revisions_to_compact
-            if fitting_keys == self.keys
-            else int(max(0, fitting_keys - self.mass_deleted_keys) / self.keys_per_revision)
-        )
+        if fitting_keys == self.keys:
+            return self.revisions_to_compact
+        return int(max(0, fitting_keys - self.mass_deleted_keys) / self.keys_per_revision)
 
 
 def initial_reserve_bytes(usage: QuotaUsage) -> int:
     """Return the bytes of the quota that a compaction in steps leaves free for other clients.
 
-    That is at most half of what is left. Like a purge, a compaction leads to a smaller file, so it may use a
-    part of the usual reserve.
+    A purge (the deletion of many objects) leaves 1 to 5 % of the quota free. A compaction also leads to a
+    smaller file, so it leaves the same, but never more than half of the bytes that are still below the quota.
     """
-    # `usage.bytes_below_quota` is by how many bytes the file is below the quota.
     return min(purge_reserve(usage), max(0, usage.bytes_below_quota) // 2)
 
 
 def keys_per_revision(live: int, puts: int, current_revision: int) -> float:
-    """Return how many keys a revision usually changes, from the live keys and a member's count of puts."""
-    # `current_revision` is the number of revisions so far.
-    # For example, 3,000 puts in 1,000 revisions are 3 keys in each.
+    """Estimate how many keys a revision usually changes: 3,000 puts in 1,000 revisions are 3 in each.
+
+    `puts` is a member's counter, which restarts with its process. Each of the `live` keys was put at least
+    once, so their number is another lower bound, and the higher of the two counts.
+    """
     return max(1.0, live / current_revision, puts / current_revision)
 
 
@@ -100,15 +102,16 @@ async def halve_for_mass_deletion(
     fits: Callable[[int, int], bool],
     timeout: float,
 ) -> int:
-    """Halve a step until it also has room for the keys that its revisions have deleted in bulk.
+    """Return `step`, a number of revisions after `compacted`, halved until its mass deletions fit too.
 
-    `fits` is called with a step and its `HistoryToCompact.mass_deleted_keys`. A count delays writes, so keys
-    are counted only if their number matters. Raises EtcdError.
+    `fits(step, mass_deleted_keys)` says whether the copies of such a step fit. Counting keys delays writes, so
+    they are not counted if the step would fit even with a mass deletion of any size. Raises EtcdError.
     """
     while step and not fits(step, UNLIMITED_KEYS):
-        # One deleted key for each revision is allowed for anyway.
-        bulk = await net_deleted_keys(member, compacted, compacted + step, timeout) - step
-        if bulk <= 0 or fits(step, bulk):
+        deleted_keys = await net_deleted_keys(member, compacted, compacted + step, timeout)
+        # The size of a step already allows for one deleted key in each revision.
+        mass_deleted_keys = deleted_keys - step
+        if mass_deleted_keys <= 0 or fits(step, mass_deleted_keys):
             break
         step //= 2
     return step

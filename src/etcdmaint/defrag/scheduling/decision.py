@@ -35,16 +35,15 @@ from etcdmaint.api.vocabulary import (
 from etcdmaint.defrag.scheduling import withheld
 from etcdmaint.defrag.scheduling.back_off import back_off
 from etcdmaint.defrag.scheduling.explanation import active_message, with_retry
+from etcdmaint.defrag.scheduling.policy_conditions import active_condition, healthy_condition
 from etcdmaint.defrag.scheduling.policy_record import (
     NewRun,
     PolicyInputs,
     PolicyRun,
     RunAttempt,
-    active_condition,
-    expired_runs,
-    healthy_condition,
     triggered_run_prefix,
 )
+from etcdmaint.defrag.scheduling.run_history import expired_runs
 from etcdmaint.defrag.scheduling.run_results import with_results
 from etcdmaint.defrag.scheduling.schedule import Schedule, jitter, parse_schedule
 from etcdmaint.defrag.scheduling.triggers import (

@@ -1,20 +1,20 @@
-"""Records in the status of an EtcdDefragPolicy what became of its runs. `decision.decide` calls this first.
+"""Records in the status of an EtcdDefragPolicy what became of its runs (EtcdDefrag objects).
 
-The *cause* of a run is a tick of the schedule, the NOSPACE alarm, or a threshold in `spec.when`.
-`status.failures` sets the back-off before the next run. It counts one of two streaks, never both:
+A policy creates a run on a schedule, for the NOSPACE alarm, or when a member exceeds a threshold. If the run
+does not remove its cause, that cause would trigger the next run at once. So `status.failures` counts such runs
+in a row, and the policy waits longer after each. It counts one of two kinds of streak:
 
-- runs that failed, or did not clear their cause;
-- *empty* runs, which a threshold triggered but which found every voter below its thresholds.
+- runs that failed, or were futile because the threshold was still exceeded or NOSPACE still armed afterwards;
+- empty runs, which a threshold triggered but which found no member to defragment. These delay only the
+  thresholds, and not the schedule or a run for NOSPACE.
 
-The status has no field for the kind of streak, so the reason of the last run carries it.
-
-A run *skips the leader* if moving leadership would keep so many leased keys from expiring that etcd could fill
-(`EXPIRING_KEYS`). `status.skippedLeader` keeps its sizes then, and it triggers no run for a while unless they
-change much. `status.unsuccessfulTicks` counts the ticks since a run was last Complete.
+The status has no field for the kind, so `status.lastRun.reason` shows it. `with_results` lists the steps, and
+`_Streak` has the counting.
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -54,6 +54,7 @@ def with_results(inputs: PolicyInputs, *, edited: bool) -> EtcdDefragPolicyStatu
     `edited` says that the spec has changed, which resets the counters.
     """
     results = _Results(inputs, edited=edited)
+    # These steps follow a run's life, because each reads the last run as the steps before have left it.
     if inputs.attempt is not None:
         results.add_attempt(inputs.attempt)
     for run in _newly_finished(inputs):
@@ -75,39 +76,65 @@ def _newly_finished(inputs: PolicyInputs) -> list[PolicyRun]:
     return sorted(finished, key=lambda run: run.ended)
 
 
-class _Results:
-    """The fields of the status that follow from runs, while one decision updates them.
+@dataclass(slots=True)
+class _Streak:
+    """The number of runs in a row that were empty, or else that failed or were futile."""
 
-    `with_results` calls the public methods in their order here, and each sees the `_last_run` of those before.
-    `_streak` becomes `status.failures`, and `_is_empty_streak` says which kind it counts. A run is *futile* if
-    it has not cleared the threshold that triggered it. `inputs.samples` are measurements of the cluster, the
-    newest last.
-    """
+    length: int
+    is_of_empty_runs: bool
+
+    def add_run(self, *, was_empty: bool, was_unsuccessful: bool, proves_success: bool) -> None:
+        """Count a finished run. One that is neither unsuccessful nor a proven success adds nothing."""
+        if was_empty != self.is_of_empty_runs:
+            self.length = 0  # Empty runs and failed ones do not lengthen each other's waits.
+        self.is_of_empty_runs = was_empty
+        if was_empty or was_unsuccessful:
+            self.length += 1
+        elif proves_success:
+            self.length = 0
+
+    def add_failure(self) -> None:
+        """Count a failure that no finished run has reported."""
+        self.length += 1
+
+    def discard_empty_runs(self) -> None:
+        """Forget the empty runs. Once `lastRun.reason` no longer shows them, they would count as failures."""
+        if self.is_of_empty_runs:
+            self.length = 0
+
+    def end(self) -> None:
+        """End the streak after a success."""
+        self.length = 0
+
+
+class _Results:
+    """The fields of the status that follow from runs, while one decision updates them."""
 
     def __init__(self, inputs: PolicyInputs, *, edited: bool) -> None:
         status = inputs.status
-        self._situation = inputs
+        self._inputs = inputs
         self._last_run = status.last_run
         self._last_success = status.last_successful_time
         self._defragmented_at = {m.member_id: m.defragmented_at for m in status.members}
         self._unsuccessful_ticks = None if edited else status.unsuccessful_ticks
         self._skipped_leader = None if edited else status.skipped_leader
-        self._streak = 0 if edited else status.failures or 0
         last_reason = status.last_run.reason if status.last_run else None
-        # `RECHECKING` is the reason of an unfinished run that follows an empty one.
-        self._is_empty_streak = last_reason in (NOTHING_TO_DO, RECHECKING)
+        self._streak = _Streak(
+            length=0 if edited else status.failures or 0,
+            is_of_empty_runs=last_reason in (NOTHING_TO_DO, RECHECKING),
+        )
 
     def add_attempt(self, attempt: RunAttempt) -> None:
         """Record that a run was created, or that its EtcdDefrag could not be created."""
         run = attempt.run
-        samples = self._situation.samples
+        samples = self._inputs.samples
         if attempt.result is PolicyResult.CREATED:
-            reason = RECHECKING if self._is_empty_streak else None
+            reason = RECHECKING if self._streak.is_of_empty_runs else None
             self._last_run = LastRun(
                 name=run.name, cause=run.cause, phase=RunPhase.PENDING, reason=reason
             )
-            # A skipped leader triggers a run early if its bytes in use fall well below the stored figure.
-            # Store the present low, or the same fall would trigger another run after this one.
+            # A leader that an earlier run skipped may trigger again once much less of its file is in use.
+            # Store what is in use now, or the same fall would trigger another run after this one.
             if self._skipped_leader and samples:
                 self._skipped_leader = with_lowest_in_use(self._skipped_leader, samples[-1].members)
         elif attempt.result is PolicyResult.STAMP_FAILED:
@@ -117,9 +144,10 @@ class _Results:
                 cause=run.cause,
                 phase=RunPhase.FAILED,
                 reason=attempt.result.value,
-                completed_at=self._situation.now,
+                completed_at=self._inputs.now,
             )
-            self._streak = 1 if self._is_empty_streak else self._streak + 1
+            self._streak.discard_empty_runs()
+            self._streak.add_failure()
 
     def add_finished_run(self, run: PolicyRun) -> None:
         """Count a finished run, record what it did to the members, and make it the last run."""
@@ -127,12 +155,16 @@ class _Results:
         last_run = self._last_run
         # The status keeps the cause of the last run only.
         cause = last_run.cause if last_run and last_run.name == run.name else None
-        thresholds = _triggering_thresholds(self._situation, run, last_run)
+        thresholds = _triggering_thresholds(self._inputs, run, last_run)
         was_empty = bool(thresholds) and found_nothing_to_do(run_status)
-        was_futile = any(_was_futile(self._situation, each, run) for each in thresholds)
-        self._update_streak(run, cause, was_empty=was_empty, was_futile=was_futile)
+        was_futile = any(_was_futile(self._inputs, each, run) for each in thresholds)
+        self._streak.add_run(
+            was_empty=was_empty,
+            was_unsuccessful=was_futile or run.phase is RunPhase.FAILED,
+            proves_success=_can_prove_success(run, cause),
+        )
         if run.phase is RunPhase.COMPLETE:
-            now = self._situation.now
+            now = self._inputs.now
             self._unsuccessful_ticks = None
             self._skipped_leader = skipped_leader(run_status, self._skipped_leader, now)
             if not run.is_dry_run:
@@ -148,46 +180,27 @@ class _Results:
             completed_at=run_status.completed_at,
         )
 
-    def _update_streak(
-        self, run: PolicyRun, cause: RunCause | None, *, was_empty: bool, was_futile: bool
-    ) -> None:
-        """Lengthen the streak after an empty, failed or futile run, and end it after a success."""
-        if was_empty != self._is_empty_streak:
-            self._streak = 0  # Empty runs and failed ones do not lengthen each other's waits.
-        self._is_empty_streak = was_empty
-        if was_empty or was_futile or run.phase is RunPhase.FAILED:
-            self._streak += 1
-        # A success ends the streak, with two exceptions. `check_alarm` judges a run for NOSPACE. And a dry run
-        # proves nothing, whether it was scheduled or its cause is unknown. One for a threshold has counted
-        # as empty or futile above.
-        elif cause is not RunCause.NO_SPACE and not (
-            cause in (None, RunCause.SCHEDULE) and run.is_dry_run
-        ):
-            self._streak = 0
-
     def check_alarm(self) -> None:
-        """Judge a completed run for NOSPACE by the newest measurement, if that is healthy and later."""
+        """Count a completed run for NOSPACE as a success or a failure, by whether the alarm is still armed.
+
+        Only a measurement of a healthy cluster from after the run can tell, so this may take several decisions.
+        """
         last_run = self._last_run
-        samples = self._situation.samples
-        if last_run is None or (last_run.cause, last_run.phase) != (
-            RunCause.NO_SPACE,
-            RunPhase.COMPLETE,
-        ):
+        samples = self._inputs.samples
+        if last_run is None or not samples:
             return
-        if (
-            not samples
-            or not samples[-1].healthy
-            or is_sampled_before(samples[-1], last_run.completed_at)
-        ):
+        if last_run.cause is not RunCause.NO_SPACE or last_run.phase is not RunPhase.COMPLETE:
+            return
+        if not samples[-1].healthy or is_sampled_before(samples[-1], last_run.completed_at):
             return
         # This reason marks the run as counted, so that later measurements do not count it again.
         is_counted = last_run.reason == SpaceExceeded.reason
         if not samples[-1].no_space:
-            self._streak = 0
+            self._streak.end()
             if is_counted:
                 self._last_run = last_run.model_copy(update={"reason": str(RunPhase.COMPLETE)})
         elif not is_counted:
-            self._streak += 1
+            self._streak.add_failure()
             self._last_run = last_run.model_copy(update={"reason": SpaceExceeded.reason})
 
     def check_deleted_run(self) -> None:
@@ -195,32 +208,39 @@ class _Results:
         last_run = self._last_run
         if last_run is None or last_run.phase is not RunPhase.PENDING:
             return
-        if all(run.name != last_run.name for run in self._situation.runs):
+        if all(run.name != last_run.name for run in self._inputs.runs):
             self._last_run = last_run.model_copy(update={"phase": None, "reason": "Deleted"})
-            # The new reason no longer marks the streak as one of empty runs, which must not become failures.
-            if self._is_empty_streak:
-                self._streak = 0
+            self._streak.discard_empty_runs()
 
     def to_status(self) -> EtcdDefragPolicyStatus:
         """Return the policy's status with these results, and with the unfinished runs as `active`."""
-        situation = self._situation
-        unfinished = sorted(run.name for run in situation.runs if not run.phase.is_terminal)
-        return situation.status.model_copy(
+        inputs = self._inputs
+        unfinished = sorted(run.name for run in inputs.runs if not run.phase.is_terminal)
+        return inputs.status.model_copy(
             update={
-                "observed_generation": situation.generation,
+                "observed_generation": inputs.generation,
                 "active": tuple(ActiveRun(name=name) for name in unfinished),
                 "last_run": self._last_run,
                 "last_successful_time": self._last_success,
-                "failures": self._streak or None,
+                "failures": self._streak.length or None,
                 "unsuccessful_ticks": self._unsuccessful_ticks,
                 "skipped_leader": self._skipped_leader,
                 "members": tuple(
                     DefragmentedMember(member_id=member_id, defragmented_at=defragmented_at)
                     for member_id, defragmented_at in sorted(self._defragmented_at.items())
-                    if abs(situation.now - defragmented_at) < _LONGEST_INTERVAL
+                    if abs(inputs.now - defragmented_at) < _LONGEST_INTERVAL
                 ),
             }
         )
+
+
+def _can_prove_success(run: PolicyRun, cause: RunCause | None) -> bool:
+    """Return whether this run ends the streak, provided that it was not empty, failed or futile."""
+    if cause is RunCause.NO_SPACE:
+        return False  # Only a later measurement shows that, in `check_alarm`.
+    if cause in (None, RunCause.SCHEDULE):
+        return not run.is_dry_run
+    return True
 
 
 def _defragmentation_times(run: EtcdDefragStatus) -> dict[int, datetime]:
@@ -258,15 +278,16 @@ def _was_futile(inputs: PolicyInputs, cause: RunCause, run: PolicyRun) -> bool:
     """Return whether the run defragmented nothing, or left a voter above the threshold `cause`.
 
     This goes by the sizes that the run recorded, because an idle etcd does not update its size in use.
-    A leader that was skipped for its expiring keys does not count: `skipped_leader.py` times its retry.
+    A run skips the leader, with the reason `EXPIRING_KEYS`, if moving leadership would keep too many leased
+    keys from expiring. That does not make it futile, because such a leader gets a wait of its own.
     """
     when = inputs.policy.spec.when
     if when is None:
         return False
     rows = EtcdDefragStatus.from_object(run.obj).members
-    if run.is_dry_run or not any(
-        row.outcome is MemberOutcome.DEFRAGMENTED or row.reason == EXPIRING_KEYS for row in rows
-    ):
+    has_defragmented = any(row.outcome is MemberOutcome.DEFRAGMENTED for row in rows)
+    has_skipped_leader = any(row.reason == EXPIRING_KEYS for row in rows)
+    if run.is_dry_run or not (has_defragmented or has_skipped_leader):
         return True
     for row in rows:
         size = row.db_size_before if row.db_size_after is None else row.db_size_after

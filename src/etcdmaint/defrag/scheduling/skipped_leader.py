@@ -1,8 +1,12 @@
 """Decides when a leader that a policy's run has skipped may trigger another run.
 
-A run skips the leader if moving leadership would delay the expiry of too many leased keys. Only a run reads the
-leases. So the policy tries again when the keys that the run saw have expired, or when the leader's sizes have
-changed much. Each further skip needs a larger change or twice the time, up to six hours.
+Before a run (an EtcdDefrag) defragments the leader, it moves leadership away. A new leader restarts the TTL of
+every lease, so leased keys, such as Kubernetes Events, stay longer. If they could then fill etcd, the run skips
+the leader. Its file still exceeds the policy's threshold, and would trigger one futile run after another.
+
+So the policy records the skip in `status.skippedLeader`, and waits until the leased keys should have expired.
+The wait ends early if the file has grown much, because a defragmentation is then more urgent, or if much less
+of it is in use, because the keys may then be gone. Only a run reads the leases, so sizes are all we have here.
 """
 
 from __future__ import annotations
@@ -28,19 +32,19 @@ def skipped_leader(
 
     `before` is the value after the previous run.
     """
-    # `EXPIRING_KEYS` is the reason of such a skip.
     row = next((each for each in run.members if each.reason == EXPIRING_KEYS), None)
     if row is None or row.member_id is None:
         return None
     wait = max(_SHORTEST_WAIT, row.keys_expire_at - now) if row.keys_expire_at else _LONGEST_WAIT
     in_use = row.db_size_in_use_before or 0
-    # The same leader was skipped again. Wait at least twice as long as last time: 10 minutes after 5.
     if before is not None and before.member_id == row.member_id:
-        waited = abs(now - before.skipped_at)
-        wait = max(wait, 2 * min(waited, _wait_of(before)))
-        if waited < _wait_of(before):
-            # The bytes in use also fall at each compaction. Keep the lowest, so that only a new low triggers.
-            in_use = min(in_use, before.db_size_in_use or in_use)
+        # The same leader was skipped again, so back off: after a wait of 5 minutes, wait at least 10.
+        waited = _time_since_skip(before, now)
+        wait = max(wait, 2 * min(waited, _planned_wait(before)))
+        was_retried_early = waited < _planned_wait(before)
+        if was_retried_early and before.db_size_in_use:
+            # dbSizeInUse also falls at each compaction. Keep the lowest, so that only a new low ends the wait.
+            in_use = min(in_use, before.db_size_in_use)
     return SkippedLeader(
         member_id=row.member_id,
         skipped_at=now,
@@ -58,8 +62,8 @@ def with_lowest_in_use(
     This is called when a run is created, because the leader may have more in use again when the run checks it.
     """
     sizes = [each.db_size_in_use for each in members if each.member_id == skipped.member_id]
-    low = min(filter(None, (skipped.db_size_in_use, *sizes)), default=None)
-    return skipped.model_copy(update={"db_size_in_use": low})
+    known_sizes = [size for size in (skipped.db_size_in_use, *sizes) if size]
+    return skipped.model_copy(update={"db_size_in_use": min(known_sizes, default=None)})
 
 
 def skipped_until(
@@ -69,15 +73,41 @@ def skipped_until(
     skipped = status.skipped_leader
     if skipped is None or (member.member_id, member.role) != (skipped.member_id, MemberRole.LEADER):
         return None
-    quota = member.quota or 0
-    in_use = skipped.db_size_in_use or 0
-    # A change counts from a quarter of the distance to the quota: 256 MiB for 1 GiB of a quota of 2 GiB.
-    has_grown = 4 * ((member.db_size or 0) - skipped.db_size) > quota - skipped.db_size > 0
-    has_emptied = 4 * (in_use - (member.db_size_in_use or in_use)) > quota - in_use > 0
-    if has_grown or has_emptied or abs(now - skipped.skipped_at) >= _wait_of(skipped):
+    if _has_grown(skipped, member) or _has_less_in_use(skipped, member):
         return None
-    return skipped.skipped_at + _wait_of(skipped)
+    if _time_since_skip(skipped, now) >= _planned_wait(skipped):
+        return None
+    return skipped.skipped_at + _planned_wait(skipped)
 
 
-def _wait_of(skipped: SkippedLeader) -> timedelta:
+def _has_grown(skipped: SkippedLeader, leader: ConnectionMember) -> bool:
+    """Return whether the leader's dbSize has risen much since the skip."""
+    if not leader.db_size or not leader.quota:
+        return False
+    growth = leader.db_size - skipped.db_size
+    return _is_large_change(growth, bytes_below_quota=leader.quota - skipped.db_size)
+
+
+def _has_less_in_use(skipped: SkippedLeader, leader: ConnectionMember) -> bool:
+    """Return whether the leader's dbSizeInUse has fallen much since the skip."""
+    if not skipped.db_size_in_use or not leader.db_size_in_use or not leader.quota:
+        return False
+    fall = skipped.db_size_in_use - leader.db_size_in_use
+    return _is_large_change(fall, bytes_below_quota=leader.quota - skipped.db_size_in_use)
+
+
+def _is_large_change(changed_bytes: int, *, bytes_below_quota: int) -> bool:
+    """Return whether a size has changed by over a quarter of the distance that it had to the quota.
+
+    For a size of 1 GiB and a quota of 2 GiB, that is 256 MiB.
+    """
+    return bytes_below_quota > 0 and 4 * changed_bytes > bytes_below_quota
+
+
+def _time_since_skip(skipped: SkippedLeader, now: datetime) -> timedelta:
+    # A wrong clock may have dated the skip far in the future. Without `abs`, the wait would last until then.
+    return abs(now - skipped.skipped_at)
+
+
+def _planned_wait(skipped: SkippedLeader) -> timedelta:
     return skipped.retry_at - skipped.skipped_at if skipped.retry_at else _LONGEST_WAIT

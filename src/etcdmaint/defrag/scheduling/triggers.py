@@ -1,12 +1,15 @@
-"""Decides whether a condition in an EtcdDefragPolicy's `spec.when` triggers a run.
+"""Decides whether a condition in an EtcdDefragPolicy's `spec.when` triggers a run (an EtcdDefrag).
 
-NOSPACE triggers at once. A *threshold*, for quota usage or for fragmentation, triggers when the same member
-exceeds it in two measurements in a row. That threshold is then added to the run's rule. `decision.decide` calls
-`trigger`. A `NoRunReason` is a reason why no run is created.
+A defragmentation blocks a member, so a run should begin only if it will help. NOSPACE triggers one at once. A
+threshold for quota usage or fragmentation does so only when the same member exceeds it in two samples
+(measurements of the cluster) in a row.
 
-A *sample* is one measurement of the cluster, and `inputs.samples` has the last two. `UNDECIDED` means that
-the next one decides. `inputs.cluster_has_unfinished_run` says that the cluster has an unfinished run, of this
-policy or not.
+A policy has two sets of thresholds: `spec.when` says when a run begins, and `spec.rule` which members that run
+defragments. If `when` says 70% and `rule` 80%, a member at 75% would trigger runs that skip it. So a triggered
+run gets the lower of the two (`_rule_for`).
+
+`trigger` is the entry point. After it come the waits of single members, the handling of an etcd that is too
+full for a run to help, and the rule. `status` is always the status that is about to be written.
 """
 
 from __future__ import annotations
@@ -35,10 +38,11 @@ from etcdmaint.health.room.quota import HEADROOM_LIMIT
 
 
 def trigger(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> RunCause | NoRunReason | None:
-    """Return the cause of a run to create now, or why none is created, or None if no condition is met.
+    """Return whether `spec.when` asks for a run now.
 
-    `status` is the one that this decision has built, and `inputs.status` the stored one. A missing or
-    unhealthy sample triggers nothing. Otherwise NOSPACE is tried first, and then the thresholds.
+    - A `RunCause`: create a run, for this cause.
+    - A `NoRunReason`: create none, and tell the user why. `UNDECIDED` means that a later sample will decide.
+    - None: no condition is met.
     """
     when = inputs.policy.spec.when
     if when is None:
@@ -48,7 +52,7 @@ def trigger(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> RunCause | 
     if not inputs.samples[-1].healthy:
         is_lasting = len(inputs.samples) > 1 and not inputs.samples[-2].healthy
         return withheld.UNHEALTHY if is_lasting else withheld.UNDECIDED
-    unfinished = inputs.cluster_has_unfinished_run or any(
+    has_unfinished_run = inputs.cluster_has_unfinished_run or any(
         not run.phase.is_terminal for run in inputs.runs
     )
     last_end = status.last_run.completed_at if status.last_run else None
@@ -62,13 +66,13 @@ def trigger(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> RunCause | 
         )
     ]
     if when.no_space and samples and samples[-1].no_space:
-        may_begin = not unfinished or _passes_paused_runs(inputs, status)
+        may_begin = not has_unfinished_run or _may_overtake_paused_runs(inputs, status)
         return RunCause.NO_SPACE if may_begin else withheld.OTHER_RUN
     if len(samples) < 2:
         return withheld.UNDECIDED
     outcome = _trigger_by_threshold(inputs, status, when, samples)
     # Paused runs count here: a new run for a threshold would undo the pause at once.
-    return withheld.OTHER_RUN if unfinished and isinstance(outcome, RunCause) else outcome
+    return withheld.OTHER_RUN if has_unfinished_run and isinstance(outcome, RunCause) else outcome
 
 
 def _trigger_by_threshold(
@@ -146,33 +150,44 @@ def _first_to_end(waits: Sequence[Sequence[NoRunReason]]) -> NoRunReason | None:
     return min(longest, key=withheld.end_of, default=None)
 
 
-def _passes_paused_runs(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> bool:
+def _may_overtake_paused_runs(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> bool:
     """Return whether a run for NOSPACE may overtake the unfinished runs, because all are paused.
 
-    A paused run that was itself created for NOSPACE is not replaced.
+    If the policy's last run is for NOSPACE and is unfinished, it is among the paused ones. A new run for the
+    same alarm would undo that pause, so none is created.
     """
     last_run = status.last_run
-    is_for_no_space = last_run is not None and (last_run.cause, last_run.phase) == (
-        RunCause.NO_SPACE,
-        RunPhase.PENDING,
+    # `lastRun.phase` stays Pending from a run's creation to its end, also while the run is paused.
+    has_unfinished_nospace_run = (
+        last_run is not None
+        and last_run.cause is RunCause.NO_SPACE
+        and last_run.phase is RunPhase.PENDING
     )
-    return inputs.unfinished_runs_are_paused and not is_for_no_space
+    return inputs.unfinished_runs_are_paused and not has_unfinished_nospace_run
 
 
 def awaits_free_space(inputs: PolicyInputs) -> bool:
-    """Return the next `status.awaitsFreeSpace`: etcd had too much data for a run to disarm NOSPACE.
+    """Return the next `status.awaitsFreeSpace`: whether etcd was too full for a run to disarm NOSPACE.
 
-    It stays true after space was freed, until a run for NOSPACE is created or the alarm is gone.
+    Runs cannot help such an etcd, so the policy backs off, for up to six hours. When somebody then deletes data
+    or raises the quota, the outage should not last until the back-off ends. This flag remembers the shortage,
+    so that `is_space_freed` can notice its end. It is cleared when the alarm is gone, or when a run is created
+    that can disarm it, so that only one run skips the back-off.
     """
-    stored = bool(inputs.status.awaits_free_space)
+    was_awaiting = bool(inputs.status.awaits_free_space)
     if inputs.policy.spec.when is None or not inputs.samples or not inputs.samples[-1].healthy:
-        return stored
+        return was_awaiting
     if not inputs.samples[-1].no_space:
         return False
-    last_attempt = inputs.attempt and (inputs.attempt.run.cause, inputs.attempt.result)
-    return not _would_disarm(inputs) or (
-        stored and last_attempt != (RunCause.NO_SPACE, PolicyResult.CREATED)
+    if not _would_disarm(inputs):
+        return True
+    attempt = inputs.attempt
+    has_created_nospace_run = (
+        attempt is not None
+        and attempt.run.cause is RunCause.NO_SPACE
+        and attempt.result is PolicyResult.CREATED
     )
+    return was_awaiting and not has_created_nospace_run
 
 
 def is_space_freed(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> bool:
@@ -187,19 +202,17 @@ def is_space_freed(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> bool
 
 
 def _would_disarm(inputs: PolicyInputs) -> bool:
-    """Return whether a run would leave each file as small as `alarms.why_nospace_must_stay` asks, by
-    the last sample.
-    """
+    """Return whether, by the last sample, a run would leave every file small enough to disarm NOSPACE."""
     rule = _rule_for(inputs, RunCause.NO_SPACE)
     members = [each for each in inputs.samples[-1].members if each.db_size]
-    full_size = max((_sizes(each).db_size for each in members), default=0)
+    largest_db_size = max((_sizes(each).db_size for each in members), default=0)
     for member in members:
         sizes = _sizes(member)
-        due = member.role is not MemberRole.LEARNER and evaluate(rule, sizes)[0]
-        # 90 % of the quota. If that is unknown, the largest file stands in for it, and half of that is the
-        # limit.
-        limit = HEADROOM_LIMIT * sizes.quota if sizes.quota else Fraction(full_size, 2)
-        if (sizes.db_size_in_use if due else sizes.db_size) > limit:
+        is_selected = member.role is not MemberRole.LEARNER and _selects(rule, sizes)
+        size_after_run = sizes.db_size_in_use if is_selected else sizes.db_size
+        # As in `alarms.why_nospace_must_stay`: 90 % of the quota, or without one, half of the largest file.
+        limit = HEADROOM_LIMIT * sizes.quota if sizes.quota else Fraction(largest_db_size, 2)
+        if size_after_run > limit:
             return False
     return bool(members)
 
@@ -210,12 +223,17 @@ def _sizes(member: ConnectionMember) -> MemberSizes:
     )
 
 
+def _selects(rule: DefragRule, sizes: MemberSizes) -> bool:
+    """Return whether a run with this rule would defragment a member of these sizes."""
+    return evaluate(rule, sizes)[0]
+
+
 def _exceeds(when: WhenSpec, cause: RunCause, rule: DefragRule, member: ConnectionMember) -> bool:
     """Return whether a voter exceeds the threshold, and `rule` selects it, so that a run would help."""
     if member.role in (None, MemberRole.LEARNER) or member.db_size is None:
         return False
     sizes = _sizes(member)
-    return exceeds_threshold(when, cause, sizes) and evaluate(rule, sizes)[0]
+    return exceeds_threshold(when, cause, sizes) and _selects(rule, sizes)
 
 
 def _rule_for(inputs: PolicyInputs, cause: RunCause) -> DefragRule:
