@@ -3,14 +3,11 @@
 `etcdmaint operator` calls `run_operator`, which calls `Operator.run`. That starts kopf (`_run_kopf`), whose
 events go to the controllers in `handlers/`.
 
-Every replica serves probes and metrics, watches objects, and runs compaction and quota protection. The other
-controllers run only in the replica that holds the leader Lease (`_lead`). They are built anew for each *term*,
-one period of holding the Lease, in `_Term`.
-
-A *run* defragments the members of one etcd. *Quota protection* compacts early if a *burst* of writes would fill
-etcd, and *rescues* an etcd that is full. A *flood* is a stream of new objects that fills etcd, and a *brake*
-(an EtcdBrake) denies them for a while. *Contenders* take part in the election of who compacts an etcd. *Frames*
-are values that a gateway, our proxy in front of etcd, has compressed.
+Every replica serves probes and metrics, and runs compaction and quota protection. The latter compacts early if
+a burst of writes would fill etcd, and rescues a full etcd from NOSPACE. It cannot wait for a leader, because a
+full etcd may be why nobody can write the leader Lease. All other controllers, such as that of defragmentation
+runs, work only in the replica that holds the Lease (`_lead`). `_Term` builds them anew for each period of
+holding it.
 """
 
 from __future__ import annotations
@@ -38,8 +35,8 @@ import kopf
 import etcdmaint
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors
-from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.run import Timing, short_deadline_warning
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.errors import LeadershipLost
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.etcd.transport.handshakes import PendingHandshakes
@@ -164,8 +161,7 @@ async def run_operator(options: OperatorOptions) -> int:
 class _Term:
     """Builds and connects the controllers that need the leader Lease, for one period of holding it.
 
-    `begun` is False while the replica still waits for the Lease. `protections` are the controllers of quota
-    protection for EtcdConnections and for EtcdClusters, in this order. They and `deps.rescue_priority`
+    `begun` is False while the replica still waits for the Lease. `protections` and `deps.rescue_priority`
     outlast the term, so each new term replaces the callbacks that the last one has set on them.
     """
 
@@ -177,39 +173,23 @@ class _Term:
         compactors: Compactors,
     ) -> None:
         deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
+        connection_protection, cluster_protection = protections
         self.defrags = DefragController(deps)
-        # Lets a run ask whether early compaction is absorbing a burst in its cluster.
-        self.defrags.is_in_write_burst = lambda key: any(
-            each.is_in_write_burst(key) for each in protections
-        )
         # Policies create EtcdDefrags, by the measurements of EtcdConnections and EtcdClusters.
         policies = PolicyController(deps, self.defrags)
         cluster_args = (deps, compactors, policies, options.connection_intervals)
         connections = ConnectionController(*cluster_args)
         clusters = ClusterController(*cluster_args)
-        # A policy needs to know whether its cluster exists or is paused.
-        policies.follow_clusters(connections, clusters)
-        # A finished run may have seen another quota, so the next measurement reads etcd's /metrics again.
-        policies.run_end_listeners += (connections.on_run_ended, clusters.on_run_ended)
-        # Only for the metrics of runs, which need to know which clusters exist.
-        self.defrags.cluster_controllers = protections
-        # While the process lacks CPU time, the rescue of a full etcd goes before routine work.
+        # The flood controllers find streams of new objects that fill etcd, and deny them with an EtcdBrake.
+        floods = ConnectionFloods(deps, connection_protection)
+
+        # Some controllers need each other, so these are connected only after they have been built.
+        _connect_policies(policies, connections, clusters)
+        _connect_defrags(self.defrags, protections, connections)
         outages = Outages(protections, (connections, clusters), policies)
-        deps.rescue_priority.is_rescuing = outages.is_rescuing
-        deps.rescue_priority.is_urgent = outages.is_urgent
-        # A member that is silent because the operator defragments it is not lost.
-        connections.may_have_defragmented = clusters.may_have_defragmented = (
-            lambda key, since, member_id: (
-                outages.may_have_rescued(key, since)
-                or self.defrags.may_have_defragmented(key, since, member_id)
-            )
-        )
-        self.defrags.report_probes_unknown = connections.set_probes_unknown
-        # `connections` writes the condition Protected. It gets it from `floods`, which adds floods and brakes
-        # to the condition of quota protection. Both wake `connections` when their part changes.
-        floods = ConnectionFloods(deps, protections[0])
-        connections.protection = floods
-        protections[0].on_condition_changed = floods.on_condition_changed = connections.wake
+        _connect_outages(outages, deps, self.defrags, connections, clusters)
+        _connect_protected_condition(connection_protection, floods, connections)
+
         compression = CompressionController(
             deps,
             options.compression_intervals,
@@ -222,11 +202,66 @@ class _Term:
             connections,
             clusters,
             floods,
-            ClusterFloods(deps, protections[1]),
+            ClusterFloods(deps, cluster_protection),
             compression,
+            # Watches the compressed values in etcd, which outlast the configuration that asked for them.
             FrameController(deps, options.compression_intervals, compression),
         )
         self.begun = False
+
+
+def _connect_policies(
+    policies: PolicyController, connections: ConnectionController, clusters: ClusterController
+) -> None:
+    """Tell policies whether their cluster exists or is paused, and tell the clusters when a run has ended."""
+    policies.follow_clusters(connections, clusters)
+    # A finished run may have seen another quota, so the next measurement reads etcd's /metrics again.
+    policies.run_end_listeners += (connections.on_run_ended, clusters.on_run_ended)
+
+
+def _connect_defrags(
+    defrags: DefragController,
+    protections: tuple[ConnectionProtection, ClusterProtection],
+    connections: ConnectionController,
+) -> None:
+    """Let defragmentation runs ask about their cluster, and report to its EtcdConnection."""
+    defrags.is_in_write_burst = lambda key: any(each.is_in_write_burst(key) for each in protections)
+    # Only for the metrics of runs, which need to know which clusters exist.
+    defrags.cluster_controllers = protections
+    # The EtcdConnection says so if a run could not find out the members' liveness probes.
+    defrags.report_probes_unknown = connections.set_probes_unknown
+
+
+def _connect_outages(
+    outages: Outages,
+    deps: ControllerDependencies,
+    defrags: DefragController,
+    connections: ConnectionController,
+    clusters: ClusterController,
+) -> None:
+    """Let routine work and the health measurements take account of rescues and defragmentations."""
+    # While the process lacks CPU time, the rescue of a full etcd goes before routine work.
+    deps.rescue_priority.is_rescuing = outages.is_rescuing
+    deps.rescue_priority.is_urgent = outages.is_urgent
+    # A member that does not answer because the operator defragments it must not be reported as lost.
+    connections.may_have_defragmented = clusters.may_have_defragmented = (
+        lambda key, since, member_id: (
+            outages.may_have_rescued(key, since)
+            or defrags.may_have_defragmented(key, since, member_id)
+        )
+    )
+
+
+def _connect_protected_condition(
+    protection: ConnectionProtection, floods: ConnectionFloods, connections: ConnectionController
+) -> None:
+    """Have `connections` write the condition Protected, at once whenever it changes.
+
+    `protection` computes the condition, and `floods` adds what it knows of floods and EtcdBrakes.
+    """
+    connections.protection = floods
+    protection.on_condition_changed = connections.wake
+    floods.on_condition_changed = connections.wake
 
 
 class Operator:
@@ -245,9 +280,10 @@ class Operator:
         self._identity = own_identity()
         self._stop = asyncio.Event()
         """Set by the first signal, or when a part fails."""
-        self._skip_drain = asyncio.Event()
+        self._drain_over = asyncio.Event()
         """Set by a signal during the shutdown, or after a drain: do not wait for defragmentations any more."""
         self._stop_kopf = asyncio.Event()
+        """Set as the last step of the shutdown, so that objects are still watched during the drain."""
         self._failed = False
         metrics.BUILD_INFO.labels(
             _version(),
@@ -312,6 +348,7 @@ class Operator:
             ClusterProtection(self._deps, options.connection_intervals),
         )
         self._compactors = Compactors(clock, count_compaction_round)
+        # These enter each etcd into the election of the one process that compacts it.
         contender_args = (self._deps, self._compactors, options.connection_intervals)
         self._contenders = ConnectionContenders(*contender_args), ClusterContenders(*contender_args)
         self._term = _Term(self._deps, options, self._protections, self._compactors)
@@ -350,8 +387,12 @@ class Operator:
     async def run(self) -> int:
         """Start all parts, and lead whenever the Lease is won, until asked to stop or until a part fails.
 
-        Return the exit code. A clean stop waits for members that are being defragmented, and releases the
-        Lease.
+        Return the exit code. Once `_stop` is set, the shutdown goes in this order:
+
+        1. Wait for the members that are being defragmented (`_drain`). A leader does that in `_lead`, while it
+           still renews the Lease. A standby does it here, because it may be in the middle of a rescue.
+        2. End quota protection and compaction, send the last Events, and release the Lease.
+        3. Stop kopf.
         """
         self._handle_signals()
         parts = [
@@ -360,27 +401,27 @@ class Operator:
             self._start("events", self._events.run()),
             self._start("vacancy", self._follow_vacancy()),
         ]
-        protecting = [self._start("protection", each.run()) for each in self._protections]
-        protecting += [
+        replica_tasks = [self._start("protection", each.run()) for each in self._protections]
+        replica_tasks += [
             self._start("compaction", each.run()) for each in (self._compactors, *self._contenders)
         ]
-        watching = self._start("kopf", self._run_kopf())
-        self.live["kopf"] = lambda: "has ended" if watching.done() else None
+        kopf_task = self._start("kopf", self._run_kopf())
+        self.live["kopf"] = lambda: "has ended" if kopf_task.done() else None
         try:
             while not self._stop.is_set():
                 log.info("waiting for the leader Lease", extra={"identity": self._identity})
                 if await self._unless_stopped(self._elector.acquire()):
                     await self._lead()
-            if not self._skip_drain.is_set():
+            if not self._drain_over.is_set():
                 await self._drain()
-            await _cancel(*protecting)
+            await _cancel(*replica_tasks)
             await self._events.flush(_EVENT_FLUSH_SECONDS)
             await self._elector.release()
             self._stop_kopf.set()
-            await asyncio.wait([watching], timeout=_KOPF_EXIT_SECONDS)
+            await asyncio.wait([kopf_task], timeout=_KOPF_EXIT_SECONDS)
             return int(self._failed)
         finally:
-            await _cancel(*parts, *protecting, watching)
+            await _cancel(*parts, *replica_tasks, kopf_task)
 
     async def _follow_vacancy(self) -> None:
         """Each second, notify quota protection whether no replica leads. It then exports etcd's sizes."""
@@ -408,18 +449,18 @@ class Operator:
         for protection in self._protections:
             protection.set_leaderless(False)
         # Expired brakes that a person has created are only reported: the operator may not delete them.
-        working = [self._start("ended brakes", warn_of_ended_brakes(self._api, self._clock))]
-        working += [self._start(each.resource.plural, each.run()) for each in term.controllers]
-        holding = self._start("lease", self._elector.hold())
+        leader_tasks = [self._start("ended brakes", warn_of_ended_brakes(self._api, self._clock))]
+        leader_tasks += [self._start(each.resource.plural, each.run()) for each in term.controllers]
+        lease_task = self._start("lease", self._elector.hold())
         stopping = asyncio.create_task(self._stop.wait(), name="stop")
         try:
-            await asyncio.wait([holding, stopping], return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait([lease_task, stopping], return_when=asyncio.FIRST_COMPLETED)
             # Drain while the Lease is held, even after a part has failed. This process knows best how a
             # member's defragmentation ends, and a released Lease spares the other replica a wait.
-            if not holding.done():
-                await self._drain(holding)
+            if not lease_task.done():
+                await self._drain(lease_task)
         finally:
-            await _cancel(*working, holding, stopping)
+            await _cancel(*leader_tasks, lease_task, stopping)
             self._term = _Term(self._deps, self._options, self._protections, self._compactors)
 
     def _start(self, name: str, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
@@ -443,10 +484,10 @@ class Operator:
         task.add_done_callback(report)
         return task
 
-    async def _drain(self, *holding: asyncio.Task[None]) -> None:
+    async def _drain(self, lease_task: asyncio.Task[None] | None = None) -> None:
         """Ask all runs and rescues to stop, and wait for the members that are being defragmented.
 
-        The wait ends after `--drain`, at another signal, or when the task that is `holding` the Lease ends.
+        The wait ends after `--drain`, at another signal, or when `lease_task`, which renews the Lease, ends.
         """
         seconds = self._options.drain
         log.info("waiting for members in flight", extra={"drain_seconds": seconds})
@@ -456,12 +497,15 @@ class Operator:
             return all(await asyncio.gather(self._term.defrags.drain(seconds), *rescues))
 
         draining = asyncio.create_task(drained())
-        hurrying = asyncio.create_task(self._skip_drain.wait())
-        await asyncio.wait([draining, hurrying, *holding], return_when=asyncio.FIRST_COMPLETED)
+        cut_short = asyncio.create_task(self._drain_over.wait())
+        awaited: list[asyncio.Task[Any]] = [draining, cut_short]
+        if lease_task is not None:
+            awaited.append(lease_task)
+        await asyncio.wait(awaited, return_when=asyncio.FIRST_COMPLETED)
         if not (draining.done() and draining.result()):
             log.warning("a member is still in flight: the next leader waits for it")
-        self._skip_drain.set()
-        await _cancel(draining, hurrying)
+        self._drain_over.set()
+        await _cancel(draining, cut_short)
 
     async def _run_kopf(self) -> None:
         """Register a handler for each kind (`watch_kind`), and keep kopf running until the shutdown."""
@@ -508,7 +552,7 @@ class Operator:
     def _asked_to_stop(self) -> None:
         """Handle a signal: the first begins the shutdown, and the second ends the drain."""
         if self._stop.is_set():
-            self._skip_drain.set()
+            self._drain_over.set()
         self._stop.set()
 
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.rule import DefragRule
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 

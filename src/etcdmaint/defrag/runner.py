@@ -14,7 +14,7 @@ import contextlib
 import math
 
 from etcdmaint.clock import Clock, _accompanied, wait_for_event
-from etcdmaint.defrag.admission import Admission, Queued, RunQueue
+from etcdmaint.defrag.admission import Admission
 from etcdmaint.defrag.checks.result import BoundedWait
 from etcdmaint.defrag.cluster.view import PAUSED, ClusterView, Connect
 from etcdmaint.defrag.locking.run_lock import RunLock
@@ -24,6 +24,7 @@ from etcdmaint.defrag.member.outcome import StillAtWork
 from etcdmaint.defrag.record import RunGone, RunOutcome, RunOver, RunResult, RunState
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.defrag.run_queue import Queued, RunQueue
 from etcdmaint.defrag.steps import RunSteps, outcome_of_run
 from etcdmaint.errors import (
     AuthenticationFailed,

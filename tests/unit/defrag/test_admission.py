@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdmaint.defrag.admission import RunQueue
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.errors import LockHeld
 
 CLUSTER = 0xC1
@@ -39,7 +39,7 @@ def test_a_run_that_the_gate_defers_does_not_hold_up_the_others() -> None:
     queue = RunQueue()
     paused = queue.arrive("a/paused", "2026-01-01T00:00:00Z", "ref")
     other = queue.arrive("a/other", "2026-01-01T00:00:01Z", "ref")
-    paused.deferred = True
+    paused.lets_others_pass = True
     queue.start(other, CLUSTER)
     with pytest.raises(LockHeld, match="a/other"):
         queue.start(paused, CLUSTER)

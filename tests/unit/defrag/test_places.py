@@ -9,10 +9,10 @@ from functools import partial
 
 import pytest
 
-from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.locking.tickets import refill
 from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.rule import DefragRule
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.errors import LockHeld
 from tests.unit.defrag.lost_calls import other_client
 
@@ -228,7 +228,7 @@ def test_a_namespace_with_fewer_runs_still_goes_first():
     queue = RunQueue(limit=2)
     idle, first, second = (queue.arrive(f"a/{n}", "2026", f"ref{n}") for n in range(3))
     queue.start(idle, 1)
-    idle.idle = True
+    idle.gave_up_slot = True
     queue.start(first, 2)
     queue.start(second, 3)
     other = queue.arrive("b/now", "2027", "ref")

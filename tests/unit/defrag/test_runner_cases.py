@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.vocabulary import LOCK_KEY, LeaderTransfer, MemberOutcome, MemberRole, RunPhase
-from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.duration.turn_limit import PastTurn, last_restart_of
 from etcdmaint.defrag.locking.lock import LockValue
 from etcdmaint.defrag.member.turns import TURNS_KEY, decode, encode
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, RunGone, RunOutcome, RunResult, RunState
 from etcdmaint.defrag.run import MemberTurn, Timing
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.errors import (
     AuthenticationFailed,
     AuthenticationRequired,

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag.admission import RunQueue
+from etcdmaint.defrag.run_queue import RunQueue
 
 from .places import elsewhere, start
 from .pretended import Fault, Process, World, timeless

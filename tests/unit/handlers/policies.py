@@ -13,7 +13,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionMember
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import MemberRole
-from etcdmaint.defrag.admission import RunQueue
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.handlers.runtime.authority import Deferral

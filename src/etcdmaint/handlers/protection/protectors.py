@@ -1,14 +1,13 @@
 """Runs quota protection for the objects that ask for it, in every replica, with or without the leader Lease.
 
-Quota protection samples an etcd's size. It compacts early if a *burst* of writes would fill the quota, and it
-*rescues* an etcd that is full: compacts, defragments and disarms NOSPACE. `Protector` in
-`protection/protector.py` does that. This controller keeps it connected, calls `Protector.step` from
-`reconcile`, and keeps the condition Protected for the leader to write.
+An etcd that reaches its quota raises NOSPACE and refuses writes. Quota protection samples etcd's size, and
+compacts early if a burst of writes would fill the quota. If etcd is full all the same, it runs a rescue: it
+compacts, defragments and disarms the alarm. A full etcd may be why no replica can write the Lease, so none of
+this waits for a leader. While no replica leads, all other EtcdConnections are sampled too, for the metrics.
 
-While no replica leads, it also samples all other EtcdConnections, because a full etcd may be why none can lead.
-
-`protector.sampler` has the `sizes` of the members that have answered, and etcd's `alarms`. `protector.urgent`
-means that the quota is so near that slow work has to wait. A *pause* is the seconds until the next step.
+`Protector` in `protection/protector.py` does the work on etcd. The controller here builds one for each object
+(`track`), keeps it connected, and calls its `step` again and again (`reconcile`). It keeps the resulting
+condition Protected for the leader to write. Two subclasses read the settings of the two kinds of object.
 """
 
 from __future__ import annotations
@@ -50,13 +49,16 @@ from etcdmaint.protection.protector import AllowedActions, Protector, rescue_dep
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.protection.rescue.progress import LoggedProgress
 
-# For this many seconds after a burst was last seen, it counts as only pausing.
+# A burst of writes counts as going on for this many seconds after it was last seen.
 _PAUSE_OF_BURST = 60.0
-# The Secrets are read again after this share of the time for which a size has been unknown.
+# While a size is unknown, the Secrets are read again after this share of the time for which it has been
+# unknown: after ten minutes, every two minutes.
 _REREAD_SHARE = 0.2
 # The failures that a renewed Secret may fix.
 _CREDENTIAL_REASONS = (TLSFailed.reason, AuthenticationFailed.reason)
-_UNPROVEN = Condition(None, "Starting", "Quota protection has yet to sample the cluster again.")
+_NOT_YET_SAMPLED = Condition(
+    None, "Starting", "Quota protection has yet to sample the cluster again."
+)
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -78,7 +80,7 @@ class ProtectedCluster(TrackedObject):
     """The generation of the spec that `condition` is about."""
     is_protection_off: bool = False
     """Whether it is known to ask for no protection."""
-    reread_at: float = -math.inf
+    next_reread_at: float = -math.inf
     """The earliest time at which a failure may have the object or the member list read again."""
     size_unknown_since: float = math.inf
     """Since when the reason of the protector's condition is an unknown size."""
@@ -94,31 +96,29 @@ class ProtectedCluster(TrackedObject):
     def reportable_condition(self) -> Condition | None:
         """The condition Protected as it can be reported now.
 
-        A stored True is not repeated blindly. It becomes Unknown after a failed reconcile or an edit of the
-        spec.
+        `condition` is stored only when a step ends, and a step with a rescue can take minutes. The protector
+        may know better meanwhile. Bad news is taken from it at once, but good news waits for the step's end.
         """
-        if self.condition is None or self.condition.status is False:
-            return self.condition
-        if self.condition.status is None:
-            # A rescue that is under way may have met an obstacle since.
-            latest = self.protector.condition
-            return latest if latest.status is False else self.condition
+        stored = self.condition
+        live = self.protector.condition
+        if stored is None or stored.status is False:
+            return stored
+        is_unknown = stored.status is None
+        if is_unknown:
+            return live if live.status is False else stored
+        # The stored True proves nothing after a failed reconcile, or for an edited spec.
         if self.failures.count or self.condition_generation != generation_of(self.obj):
-            return _UNPROVEN
-        # The step that is under way may know better. A rescue can take minutes.
-        return self.protector.condition
+            return _NOT_YET_SAMPLED
+        return live
 
 
 class ProtectionController(Controller[ProtectedCluster]):
     """Protects the etcds of all objects of one kind.
 
-    `on_condition_changed` is called with an object's UID when its condition Protected should be
-    written at once.
+    The base class calls `track` for a new object, and then repeats `reconcile` in a task of that object. It
+    calls `stop` when the object is gone, and `release` when the task ends.
 
-    The base class calls `track` for a new object, and then `reconcile` in a task for each, again after each
-    pause or on `reconcile_requested.set()`. It calls `stop` when the object is gone, and `release` when the
-    task ends. Its `_is_wanted` tries to read the object anew, and says whether it still exists and is
-    not paused. With `same_spec`, it must not have been edited either.
+    `on_condition_changed` is called with an object's UID when its condition Protected must be written now.
     """
 
     aligns_wakeups = True
@@ -135,35 +135,41 @@ class ProtectionController(Controller[ProtectedCluster]):
         """Return what the object allows, and its compaction interval or 0. Raises InvalidInput."""
 
     def track(self, ref: ObjectRef, obj: Json) -> ProtectedCluster:
-        """Build the `Protector` for a new object, without connecting yet."""
+        """Build the state for a new object, without connecting yet."""
         deps = self._deps
         stop = asyncio.Event()
         etcd = EtcdMonitor(deps, ref, self._intervals)
-        allows = partial(self._allows, ref.uid)
-        environment = RescueEnvironment(
-            deps, ref, lambda: etcd.target, partial(allows, rescue=True)
-        )
-        progress = LoggedProgress(str(ref))
-        rescues = rescue_dependencies(environment, progress, deps.clock, stop, deps.timing)
-        protector = Protector(
-            replace(
-                rescues,
-                is_wanted=partial(allows, rescue=False),
-                instrumentation=RescueCounter(),
-                count_reclaimed=partial(count_reclaimed, ref.key),
-                # The connection says what cannot be checked. Only EtcdDefrags tell it of the probes.
-                report_probes_unknown=(lambda _: None)
-                if ref.resource is ETCD_CONNECTIONS
-                else None,
-            ),
-            latest_writer,
-            partial(ClusterClient.connect, observer=deps.observer),
-            LateBraking(deps, ref).offer,
-        )
-        incidents = IncidentWriter(deps, ref)
         return ProtectedCluster(
-            ref, obj, etcd=etcd, protector=protector, incident_writer=incidents, stop=stop
+            ref,
+            obj,
+            etcd=etcd,
+            protector=self._build_protector(ref, etcd, stop),
+            incident_writer=IncidentWriter(deps, ref),
+            stop=stop,
         )
+
+    def _build_protector(self, ref: ObjectRef, etcd: EtcdMonitor, stop: asyncio.Event) -> Protector:
+        """Return a `Protector` that asks the object for permission, and reports to the log and the metrics."""
+        deps = self._deps
+        allows_rescue = partial(self._allows, ref.uid, rescue=True)
+        allows_early_compaction = partial(self._allows, ref.uid, rescue=False)
+        # Gives a rescue its cluster even while the Kubernetes API, which may depend on this etcd, is down.
+        environment = RescueEnvironment(deps, ref, lambda: etcd.target, allows_rescue)
+        progress = LoggedProgress(str(ref))
+        # With this callback set, a rescue does not list the checks that it cannot make, because the
+        # EtcdConnection does. Only EtcdDefrags tell that object about the members' liveness probes.
+        ignore_probes = (lambda _: None) if ref.resource is ETCD_CONNECTIONS else None
+        dependencies = replace(
+            rescue_dependencies(environment, progress, deps.clock, stop, deps.timing),
+            is_wanted=allows_early_compaction,
+            instrumentation=RescueCounter(),
+            count_reclaimed=partial(count_reclaimed, ref.key),
+            report_probes_unknown=ignore_probes,
+        )
+        connect = partial(ClusterClient.connect, observer=deps.observer)
+        # Chooses an EtcdBrake, which denies new objects, so that they do not fill etcd again after a rescue.
+        offer_brake = LateBraking(deps, ref).offer
+        return Protector(dependencies, latest_writer, connect, offer_brake)
 
     def on_update(self, obj: Json) -> ProtectedCluster:
         """Store a new version of the object, and have the next reconcile parse it."""
@@ -173,6 +179,7 @@ class ProtectionController(Controller[ProtectedCluster]):
 
     async def _allows(self, uid: str, *, rescue: bool) -> bool:
         """Return whether the object still allows a rescue, or with `rescue=False` early compaction."""
+        # `_is_wanted` reads the object anew, and is False if it is gone or paused, or with `same_spec` edited.
         # An edit need not stop a rescue, which reads the object again by itself.
         if not await self._is_wanted(uid, same_spec=not rescue):
             return False
@@ -196,9 +203,11 @@ class ProtectionController(Controller[ProtectedCluster]):
 
         They must not wait if etcd has stopped answering during a burst of writes.
         """
-        is_dialling = tracked.etcd.client is None and tracked.etcd.error is not None
+        fails_to_connect = tracked.etcd.client is None and tracked.etcd.error is not None
         return (
-            tracked.ref.key if is_dialling and not self.is_in_write_burst(tracked.ref.key) else None
+            tracked.ref.key
+            if fails_to_connect and not self.is_in_write_burst(tracked.ref.key)
+            else None
         )
 
     async def drain(self, timeout: float) -> bool:
@@ -208,7 +217,10 @@ class ProtectionController(Controller[ProtectedCluster]):
         ]
         for tracked in self:
             self.stop(tracked)
-        return not rescues or not (await asyncio.wait(rescues, timeout=timeout))[1]
+        if not rescues:
+            return True
+        _, unfinished = await asyncio.wait(rescues, timeout=timeout)
+        return not unfinished
 
     def set_leaderless(self, leaderless: bool) -> None:
         """Set whether no replica leads. This controller then samples and exports sizes and alarms instead."""
@@ -241,14 +253,9 @@ class ProtectionController(Controller[ProtectedCluster]):
         )
 
     async def reconcile(self, tracked: ProtectedCluster) -> float | None:
-        """Take one step of the protection (`_step`), record its incidents, and return the next pause."""
+        """Take one step of the protection, record its incidents, and return the seconds until the next step."""
         try:
-            if not tracked.is_spec_parsed:
-                tracked.allowed_protection = None
-                tracked.is_spec_parsed = True
-            allowed = tracked.allowed_protection = tracked.allowed_protection or _protection(
-                *self.protection_settings(tracked.obj)
-            )
+            allowed = self._parse_allowed_actions(tracked)
         except InvalidInput as error:
             invalid = Condition(False, NotProtected.INVALID, f"Not protected: {error}")
             if tracked.condition != invalid:
@@ -266,24 +273,32 @@ class ProtectionController(Controller[ProtectedCluster]):
             self._set_condition(tracked, None)
             await self.release(tracked)
             return None
-        pause, condition = await self._step(tracked, allowed)
+        delay_seconds, condition = await self._step(tracked, allowed)
         self._set_condition(tracked, condition if is_protected else None)
         if _is_in_burst(tracked):
             tracked.last_burst_at = self._deps.clock.monotonic()
-        # The pause is 0 only right after a rescue. The next step then writes new tickets: keys that stand in
-        # for the lock under NOSPACE, and must exist before it. That must not wait for the Kubernetes API: the
-        # writer may fill etcd again within seconds.
-        if pause:
+        # The delay is 0 only right after a rescue. The next step then writes the keys that stand in for the
+        # lock in the next rescue, since a full etcd cannot store one. That step must not wait for the
+        # Kubernetes API, because etcd may be full again within seconds.
+        if delay_seconds:
             await tracked.incident_writer.write(tracked.protector.incidents)
-        return pause
+        return delay_seconds
+
+    def _parse_allowed_actions(self, tracked: ProtectedCluster) -> AllowedActions:
+        """Return what the object allows, parsing each valid version only once. Raises InvalidInput."""
+        if not tracked.is_spec_parsed:
+            # Cleared first, so that an invalid version allows nothing.
+            tracked.allowed_protection = None
+            tracked.is_spec_parsed = True
+        if tracked.allowed_protection is None:
+            spec, compaction_interval = self.protection_settings(tracked.obj)
+            tracked.allowed_protection = _allowed_actions(spec, compaction_interval)
+        return tracked.allowed_protection
 
     async def _step(
         self, tracked: ProtectedCluster, allowed: AllowedActions
     ) -> tuple[float, Condition]:
-        """Connect, and call `Protector.step`. Return the next pause, and the condition Protected.
-
-        If the step suggests that the connection is outdated, have the object or the member list read again.
-        """
+        """Connect and call `Protector.step`. Return the seconds until the next step, and the condition."""
         etcd = tracked.etcd
         now = self._deps.clock.monotonic()
         # `redial_after_failure`: for a full etcd, try to connect even if another controller's attempt
@@ -297,33 +312,40 @@ class ProtectionController(Controller[ProtectedCluster]):
             assert etcd.error is not None
             tracked.protector.note_unreachable(Condition(False, etcd.error.reason, str(etcd.error)))
             return self._intervals.retry, tracked.protector.condition
-        # The target is read again for a new generation, but a pause annotation makes none. So add it here.
+        # The target (endpoints and credentials) also says whether maintenance is paused. It is read again for
+        # a new generation, but the annotation that pauses makes none, so copy that from the object here.
         etcd.target = replace(
             etcd.target, pause_message=pause_message(self.resource.kind, tracked.obj)
         )
-        pause = await tracked.protector.step(cluster, etcd.target, allowed)
-        answering = len(tracked.protector.sampler.sizes)
-        # Reading the object again can take long. So wait for a long pause, which means that the quota is far.
-        member_missing = answering < len(cluster.members) and pause >= self._intervals.rpc_timeout
-        # Without the leader's measurements, the member list can be minutes old. That alone can block a rescue.
-        rescue_refused = (
-            tracked.protector.sampler.alarms and tracked.protector.condition.status is False
-        )
-        credentials_failed = (
-            tracked.protector.condition.reason in _CREDENTIAL_REASONS
-            and pause >= self._intervals.rpc_timeout
-        )
-        if (member_missing or credentials_failed or not answering) and now >= tracked.reread_at:
-            tracked.reread_at = now + self._intervals.retry
-            etcd.reread_everything()  # This has the object, its Secrets and the member list read again.
-        elif rescue_refused and now >= tracked.reread_at:
-            tracked.reread_at = now + self._intervals.retry
-            etcd.reread_members()
-        if tracked.was_full or pause >= self._intervals.rpc_timeout:
-            self._look_for_sizes(tracked, now)
-        return min(pause, self._intervals.interval), tracked.protector.condition
+        delay_seconds = await tracked.protector.step(cluster, etcd.target, allowed)
+        # Reading the object again can take long. The protector steps faster as the quota comes nearer, so
+        # there is time for that only if the next step is at least one request's timeout away.
+        has_spare_time = delay_seconds >= self._intervals.rpc_timeout
+        self._reread_after_failure(tracked, cluster, now, has_spare_time=has_spare_time)
+        if tracked.was_full or has_spare_time:
+            self._reread_while_size_unknown(tracked, now)
+        return min(delay_seconds, self._intervals.interval), tracked.protector.condition
 
-    def _look_for_sizes(self, tracked: ProtectedCluster, now: float) -> None:
+    def _reread_after_failure(
+        self, tracked: ProtectedCluster, cluster: ClusterClient, now: float, *, has_spare_time: bool
+    ) -> None:
+        """If the last step suggests outdated endpoints, credentials or members, have them read again."""
+        if now < tracked.next_reread_at:
+            return
+        protector = tracked.protector
+        answering_members = len(protector.sampler.sizes)
+        member_missing = answering_members < len(cluster.members)
+        credentials_failed = protector.condition.reason in _CREDENTIAL_REASONS
+        rescue_refused = bool(protector.sampler.alarms) and protector.condition.status is False
+        if not answering_members or (has_spare_time and (member_missing or credentials_failed)):
+            tracked.next_reread_at = now + self._intervals.retry
+            tracked.etcd.reread_everything()  # the object, its Secrets and the member list
+        elif rescue_refused:
+            # Without the leader's measurements, the member list can be minutes old, which can block a rescue.
+            tracked.next_reread_at = now + self._intervals.retry
+            tracked.etcd.reread_members()
+
+    def _reread_while_size_unknown(self, tracked: ProtectedCluster, now: float) -> None:
         """While a size is unknown, have the object and its Secrets read again, ever less often.
 
         After an upgrade, the chart's Job stores its measurements in a Secret, which changes no generation.
@@ -331,8 +353,11 @@ class ProtectionController(Controller[ProtectedCluster]):
         if tracked.protector.condition.reason != NotProtected.SIZE_UNKNOWN:
             tracked.size_unknown_since = math.inf
             return
-        since = tracked.size_unknown_since = min(tracked.size_unknown_since, now)
-        tracked.etcd.reread_target(max(_REREAD_SHARE * (now - since), self._intervals.retry))
+        tracked.size_unknown_since = min(tracked.size_unknown_since, now)
+        unknown_seconds = now - tracked.size_unknown_since
+        tracked.etcd.reread_target(
+            max_age=max(_REREAD_SHARE * unknown_seconds, self._intervals.retry)
+        )
 
     def _set_condition(self, tracked: ProtectedCluster, condition: Condition | None) -> None:
         """Store the condition, and call `on_condition_changed` if its reason or the spec has changed."""
@@ -340,7 +365,9 @@ class ProtectionController(Controller[ProtectedCluster]):
         tracked.condition = condition
         edited = condition is not None and tracked.condition_generation != tracked.generation
         tracked.condition_generation = tracked.generation
-        if edited or (previous and previous.reason) != (condition and condition.reason):
+        old_reason = previous.reason if previous else None
+        new_reason = condition.reason if condition else None
+        if edited or old_reason != new_reason:
             self.on_condition_changed(tracked.ref.uid)
 
     async def release(self, tracked: ProtectedCluster) -> None:
@@ -414,7 +441,7 @@ def _is_in_burst(tracked: ProtectedCluster) -> bool:
     )
 
 
-def _protection(spec: QuotaProtectionSpec, interval: float) -> AllowedActions:
+def _allowed_actions(spec: QuotaProtectionSpec, interval: float) -> AllowedActions:
     """Convert the spec, and the regular compaction interval, into the settings of `Protector`."""
     retention = Retention(spec.keep_seconds, spec.keep_seconds_when_critical, interval)
     return AllowedActions(retention if spec.early_compaction else None, spec.rescue)

@@ -1,10 +1,10 @@
-"""Holds what the operator remembers about the floods and brakes of one etcd.
+"""Holds what the leading operator remembers while it defends one etcd against floods of new objects.
 
-A *flood* is a stream of new objects that is filling etcd. A *brake* (an EtcdBrake) denies such objects for a
-while. `FloodController` in `floods.py` creates one `FloodAndBrakeState` for each object that it tracks.
+A client that keeps creating objects can fill etcd, and no compaction frees live objects. So the operator looks
+for such floods, and sets an EtcdBrake, which denies the new objects for a limited time. The brake's scope says
+which objects: those of one resource, perhaps only in one namespace or from one user.
 
-A brake's *scope* is what it denies: a resource, perhaps narrowed to a namespace or user. The operator has to
-guess that user. A *brake test* checks the guess by whether the flood stops, usually under a short *test brake*.
+That takes many reconciles, so `FloodController` in `floods.py` keeps one `FloodAndBrakeState` for each etcd.
 """
 
 from __future__ import annotations
@@ -31,33 +31,46 @@ class FloodAndBrakeState(TrackedObject):
     """The state of one EtcdConnection or EtcdCluster between two reconciles. Times are monotonic."""
 
     flood_watch: FloodWatch
-    """Finds the floods."""
+    """Finds the floods. Its `floods` has the current one of each resource."""
     brakes: AutomaticBrakes
-    """Reads and writes the EtcdBrakes."""
+    """Reads and writes the EtcdBrakes.
+
+    Its `brakes` are the EtcdBrake objects as last read. Its `records` are the history of the operator's own
+    brakes, which is kept in `status.brakes` and outlasts the objects.
+    """
     brake_tests: BrakeTests = field(default_factory=BrakeTests)
-    """Shows whether each brake on a user names the right one."""
+    """Checks whether a flood stops under a brake on a user.
+
+    Stored objects do not name their creator, so the operator has to guess the user, and may be wrong.
+    """
     tracked_since: float
     """When this process began to track the object."""
 
     # Only the methods of this class write these two.
     condition_fingerprint: str = ""
-    """A fingerprint of the condition Protected and the brakes, without their figures."""
+    """Sums up the condition Protected and the brakes without their figures, to notice a real change."""
     flood_reported_at: dict[str, float] = field(default_factory=dict)
     """When the flood of each resource was last reported in an Event."""
 
-    # Only `BrakingStep` writes these six.
+    # In each reconcile, a new `BrakingStep` sets, renews or withdraws brakes. It leaves these for the next one.
     action_message: str = ""
     """A sentence for the condition Protected: what the operator does about the fastest flood."""
     retry_at: float = -math.inf
     """When to handle the fastest flood again, after an error of the Kubernetes API."""
     brakes_read_at: float = -math.inf
-    """When the brakes were last read."""
+    """When the EtcdBrakes were last read. Setting it to -inf makes the next read due at once."""
     flooded_at: dict[str, float] = field(default_factory=dict)
-    """When each resource was last seen flooding, or braked."""
+    """When each resource was last seen flooding, or braked. A calm hour lets its brakes' history expire."""
     braked_flood_rates: dict[BrakeScope, float] = field(default_factory=dict)
-    """The automatic brakes in force, each with its flood's bytes per second, or 0 if no step here set it."""
+    """For each of the operator's brakes in force, the bytes per second of the flood that it was set against.
+
+    The rate is 0 if it is unknown, because the brake was set by an earlier leader or after etcd was full.
+    """
     renewable_scope_bytes: dict[BrakeScope, int] = field(default_factory=dict)
-    """The brakes that are past half their time and may be renewed, with the bytes stored in their scope."""
+    """For each brake that may be renewed, being past half its time, the stored bytes of the objects in scope.
+
+    The flood cannot be measured while it is braked, so the decision to renew uses what it has left in etcd.
+    """
 
     @property
     def has_brake_records(self) -> bool:
@@ -66,8 +79,10 @@ class FloodAndBrakeState(TrackedObject):
 
     @property
     def is_testing_brake(self) -> bool:
-        """Whether a brake test is running, or a short test brake still exists."""
-        return self.brake_tests.is_running or any(map(is_test_brake, self.brakes.brakes))
+        """Whether a guessed user is still being checked, or the short brake set for that check still exists."""
+        return self.brake_tests.is_running or any(
+            is_test_brake(brake) for brake in self.brakes.brakes
+        )
 
     def take_floods_to_report(self, now: float) -> list[Flood]:
         """Return the floods that are due for an Event, and record them as reported."""

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.vocabulary import RunPhase
-from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.rule import DefragRule
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.defrag.runner import Runner
 from tests.unit.defrag.pretended import MIB, PretendedCluster, Process, Rival, World, now, timeless
 

@@ -7,12 +7,12 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.vocabulary import LOCK_KEY
-from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.locking.lock import LockValue, delete_if
 from etcdmaint.defrag.locking.tickets import TicketLock, refill
 from etcdmaint.defrag.member.turns import TURNS_KEY
 from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.run import Timing
+from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.defrag.runner import Runner
 from etcdmaint.errors import LeadershipLost, LockHeld, LockLost, SpaceExceeded
 from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue

@@ -12,7 +12,7 @@ async def test_a_policy_makes_its_run_for_a_full_etcd(is_silent, runs):
     world = World(limit=1)
     other = world.deps.queue.arrive("ns/other", "", "ns/EtcdConnection/other")
     world.deps.queue.start(other, 2)
-    other.silent = other.idle = is_silent
+    other.member_may_be_defragmenting = other.gave_up_slot = is_silent
     world.put(when={})
     async with world.running():
         world.policies.on_measured(CLUSTER, full(), compacted=True)
@@ -22,7 +22,9 @@ async def test_a_policy_makes_its_run_for_a_full_etcd(is_silent, runs):
 
 async def test_a_scheduled_run_waits_for_that_place():
     world = World(limit=1)
-    world.deps.queue.arrive("ns/other", "", "ns/EtcdConnection/other").silent = True
+    world.deps.queue.arrive(
+        "ns/other", "", "ns/EtcdConnection/other"
+    ).member_may_be_defragmenting = True
     world.put()
     async with world.running():
         await world.clock.advance(3700)

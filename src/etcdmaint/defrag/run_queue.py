@@ -1,0 +1,247 @@
+"""Orders the defragmentation runs of one process: one at a time on each etcd, and a limited number in all.
+
+A run defragments the members of one etcd, one after another. A lock in etcd keeps two runs apart, but a hundred
+runs that wait for the lock would all poll that etcd. So runs first wait in this queue, the oldest first.
+The queue orders only runs of one namespace, because two etcds can have the same cluster ID.
+
+The queue also shares out the slots, of which there are --max-concurrent-runs. A run needs a slot only while it
+works. In a long wait it gives the slot up, so that a few sick clusters cannot stop the runs on all others.
+
+Nothing here does I/O. `Admission` in `admission.py` takes each run through the queue.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from etcdmaint.errors import LockHeld
+from etcdmaint.quantities import format_count
+
+
+class Queued(LockHeld):
+    """Another run of this process goes first."""
+
+    reason = "Queued"
+
+
+class NoFreeSlot(LockHeld):
+    """A run has given its slot up, and none is free. It checks its cluster before it asks again."""
+
+    reason = "Queued"
+
+
+@dataclass(slots=True, eq=False)
+class QueueEntry:
+    """What the queue knows about one run.
+
+    A new run waits for the runs ahead of it on its etcd, and then for a slot (`waits_for_slot`). It is then
+    `running` until it ends or calls `step_aside`. During a long wait it stays `running`, but `gave_up_slot`.
+    """
+
+    name: str
+    """The run's object, as "namespace/name"."""
+    order: tuple[str, str]
+    """The creation time and the name. The time is "" for a run resumed after a restart, so that sorts first."""
+    cluster_ref: str
+    cluster_id: int | None = None
+    """The ID of the etcd that `cluster_ref` has led to. Runs on one etcd wait for each other."""
+    arrived_mid_defrag: bool = False
+    """Whether it was resumed with a member whose defragmentation has no known outcome yet."""
+
+    # The run's position among the runs on its etcd.
+    running: bool = False
+    """Whether it keeps other runs off its etcd."""
+    lets_others_pass: bool = False
+    """Whether it blocks no other run, because it cannot work on its cluster for now, or is a dry run."""
+    runs_without_lock: bool = False
+    """Whether it runs without a lock, because its etcd is full and refuses to store one."""
+
+    # The run's claim to a slot.
+    waits_for_slot: bool = False
+    """Whether it waits only for a slot."""
+    gave_up_slot: bool = False
+    """Whether it has begun, but only waits. It must call `RunQueue.take_slot` before its next member."""
+    member_is_defragmenting: bool = False
+    """Whether it waits for a member that is being defragmented. That takes a slot despite `gave_up_slot`."""
+    member_may_be_defragmenting: bool = False
+    """Whether its member gives no sign, and so may still be defragmenting.
+
+    That takes a slot too, but a run for a full etcd may use the slot all the same.
+    """
+    etcd_is_full: bool = False
+    """Whether its etcd was full at its last check."""
+
+    @property
+    def has_slot(self) -> bool:
+        """Whether the run takes one of the slots."""
+        member_is_busy = self.member_may_be_defragmenting or self.member_is_defragmenting
+        return member_is_busy or (self.running and not self.gave_up_slot)
+
+    @property
+    def namespace(self) -> str:
+        """The namespace of the run's object."""
+        return self.name.rpartition("/")[0]
+
+    def goes_before(self, other: QueueEntry) -> bool:
+        """Whether the other run has to wait for this one."""
+        if self.namespace != other.namespace:
+            return False
+        is_behind = self._sort_key > other._sort_key
+        if self.lets_others_pass or (is_behind and not self.running):
+            return False
+        if None not in (self.cluster_id, other.cluster_id):
+            return self.cluster_id == other.cluster_id
+        # A resumed run that has not connected yet may be on any etcd of its namespace, so it blocks them all.
+        created, _ = self.order
+        is_resumed_on_unknown_etcd = not created and self.cluster_id is None
+        return is_resumed_on_unknown_etcd or self.cluster_ref == other.cluster_ref
+
+    @property
+    def _sort_key(self) -> tuple[bool, tuple[str, str]]:
+        """Sorts the runs that have `arrived_mid_defrag` before all others, and then by `order`."""
+        return not self.arrived_mid_defrag, self.order
+
+    def step_aside(self) -> None:
+        """Leave the etcd to other runs. This run must then pass through the queue again."""
+        self.running = False
+        self.lets_others_pass = True
+        self.gave_up_slot = False
+        self.waits_for_slot = False
+        self.member_may_be_defragmenting = False
+
+    def note_wait(self, error: BaseException) -> None:
+        """Withdraw the run's request for a slot, unless `error` says that the queue is what it waits for."""
+        if not isinstance(error, Queued | NoFreeSlot):
+            self.waits_for_slot = False
+
+
+class RunQueue:
+    """Orders the runs of one process, and shares `limit` slots among them.
+
+    No method blocks. A run that must wait gets an error, and asks again later.
+    """
+
+    def __init__(self, limit: int = 8) -> None:
+        self._limit = limit
+        self._entries: list[QueueEntry] = []
+
+    @property
+    def running(self) -> int:
+        """How many runs are under way, with or without a slot."""
+        return sum(entry.running for entry in self._entries)
+
+    @property
+    def free(self) -> int:
+        """How many slots are neither taken nor waited for. It can be negative."""
+        return self._limit - sum(entry.has_slot or entry.waits_for_slot for entry in self._entries)
+
+    @property
+    def has_slot_for_full_etcd(self) -> bool:
+        """Whether a run for a full etcd can use the slot of a run whose member only may be defragmenting."""
+        taken = sum(
+            each.has_slot and not each.member_may_be_defragmenting for each in self._entries
+        )
+        return taken < self._limit and any(
+            each.member_may_be_defragmenting for each in self._entries
+        )
+
+    def has_room(self, namespace: str, coming: Iterable[str], *, full: bool) -> bool:
+        """Return whether a new run of this namespace would get a slot now, or the next one that is free.
+
+        `coming` has the namespace of each run that is about to ask for a slot. `full` says that the new run's
+        etcd is full.
+        """
+        if full and self.has_slot_for_full_etcd:
+            return True
+        taken = Counter(
+            each.namespace for each in self._entries if each.has_slot or each.waits_for_slot
+        )
+        taken.update(coming)
+        # Another namespace counts for at most `limit - 1` slots, since the next free one would go to this one.
+        own_count = taken.pop(namespace, 0)
+        namespace_cap = max(1, self._limit - 1)
+        return own_count + sum(min(count, namespace_cap) for count in taken.values()) < self._limit
+
+    def arrive(self, name: str, created: str, cluster_ref: str) -> QueueEntry:
+        """Add a run to the queue, and return its entry. An empty `created` sorts before all others."""
+        entry = QueueEntry(name, (created, name), cluster_ref)
+        self._entries.append(entry)
+        return entry
+
+    def check(self, entry: QueueEntry) -> None:
+        """Raise Queued if another run goes first on the same etcd, or if no slot is free.
+
+        Updates `waits_for_slot`.
+        """
+        entry.waits_for_slot = False
+        if entry.running:
+            return
+        for other in self._entries:
+            if other is not entry and other.goes_before(entry):
+                raise Queued(f"waiting for {other.name}, which goes first")
+        if not entry.gave_up_slot:
+            self._require_slot(entry, Queued)
+
+    def _require_slot(self, entry: QueueEntry, refusal: type[LockHeld]) -> None:
+        """Set `entry.waits_for_slot`, and raise `refusal` unless a slot is free for this run."""
+        others = [each for each in self._entries if each is not entry]
+        if entry.etcd_is_full and self.has_slot_for_full_etcd:
+            # This run may use the slots of members that only may be defragmenting. It competes for them only
+            # with other runs for a full etcd.
+            others = [
+                each
+                for each in others
+                if not each.member_may_be_defragmenting and (each.has_slot or each.etcd_is_full)
+            ]
+        slots_by_namespace = Counter(each.namespace for each in others if each.has_slot)
+
+        def rank(each: QueueEntry) -> tuple[int, bool]:
+            # A free slot goes to the namespace with fewer runs, so that none can keep them all.
+            # After that, it goes to a run that keeps others off its etcd.
+            return slots_by_namespace[each.namespace], not each.running
+
+        runs_ahead = sum(each.waits_for_slot and rank(each) < rank(entry) for each in others)
+        entry.waits_for_slot = slots_by_namespace.total() + runs_ahead >= self._limit
+        if entry.waits_for_slot:
+            limit = format_count(self._limit, "run is", "runs are")
+            state = (
+                "under way" if slots_by_namespace.total() >= self._limit else "under way or next"
+            )
+            message = f"{limit} {state}, which is the limit of --max-concurrent-runs"
+            if any(each.member_may_be_defragmenting for each in others):
+                message += ". A run whose member does not answer keeps its place"
+            raise refusal(message)
+
+    def take_slot(self, entry: QueueEntry, *, urgent: bool = False) -> None:
+        """Give the run back a slot that it gave up, or raise NoFreeSlot. `urgent` ignores the limit."""
+        entry.member_is_defragmenting = entry.member_may_be_defragmenting = False
+        if entry.gave_up_slot and not urgent:
+            self._require_slot(entry, NoFreeSlot)
+        entry.gave_up_slot = entry.waits_for_slot = False
+
+    def start(self, entry: QueueEntry, cluster_id: int) -> None:
+        """Mark the run as running on the etcd with this ID, or raise Queued."""
+        entry.cluster_id = cluster_id
+        entry.lets_others_pass = False
+        entry.runs_without_lock = False
+        self.check(entry)
+        entry.running = True
+
+    def is_running(self, name: str, *, besides: QueueEntry) -> bool:
+        """Whether another run of this name is under way."""
+        return any(
+            each.running and each.name == name and each is not besides for each in self._entries
+        )
+
+    def go_without_lock(self, entry: QueueEntry) -> None:
+        """Mark the run as having no lock. Raise Queued if another such run has the same cluster ID."""
+        for other in self._entries:
+            if other.running and other.runs_without_lock and other.cluster_id == entry.cluster_id:
+                raise Queued("etcd is full, and another run without a lock may be working on it")
+        entry.runs_without_lock = True
+
+    def leave(self, entry: QueueEntry) -> None:
+        """Remove a run from the queue, because it is over or its process stops."""
+        self._entries.remove(entry)
