@@ -1,8 +1,11 @@
-"""Computes the condition Readable: whether every API server can read the compressed values (*frames*) in etcd.
+"""Computes the condition Readable, which warns that an API server cannot read compressed values in etcd.
 
-An API server before Kubernetes 1.38 can read a frame only through a gateway, a proxy that decompresses it. So
-this searches etcd for frames, and checks each API server's *route*: whether it reads through a gateway.
-`CompressionController._act` calls it for the action CHECK_READABLE.
+An API server before Kubernetes 1.38 can read a compressed value (a frame) only through a gateway, a proxy that
+decompresses it. So this file searches etcd for frames, and probes whether each API server reads their resources
+through a gateway. The probes' result for one resource is called its routes.
+
+The condition exists only while there is a problem. It is False if an API server cannot read the frames, and
+Unknown, which is `Condition(None, ...)`, if that cannot be checked. If all is well, there is no condition.
 """
 
 from __future__ import annotations
@@ -46,61 +49,69 @@ class ReadableCheck:
     def __init__(self, deps: ControllerDependencies, prefix: str, every: float) -> None:
         self.prefix = prefix
         self._deps = deps
-        self._every = every
+        self._check_every_seconds = every
         self._checker = RouteChecker(deps.api, deps.clock, prefix, every)
         self._searches: dict[tuple[str, Matches], ValueSearch] = {}
         self._next_search_at: dict[tuple[str, Matches], float] = {}
-        self._evidence: object = None
+        self._last_audit_and_policy: object = None
 
     async def observe(
         self,
         observation: RolloutState,
         cluster: ClusterClient,
-        checked: Mapping[str, GatewayRoutes],
+        gateway_routes: Mapping[str, GatewayRoutes],
     ) -> RolloutState:
-        """Return the observation `observation` with the resources that have frames, and with the
-        condition Readable.
+        """Return the observation with `resources_found_compressed`, and with `readable` if there is a problem.
 
-        `checked` has the routes that the gateways' condition Converged already reports on. Those resources are
-        searched only if an API server bypasses the gateways.
+        `gateway_routes` has the resources in the gateways' policy, which were probed when that was written.
+        The condition Converged reports on those. So they are searched here only if an API server bypasses the
+        gateways, are not probed again, and are left out of `resources_found_compressed`.
         """
-        # After a new audit or a new gateway policy, search again at once.
-        evidence = observation.audit, observation.gateways and observation.gateways.policy_revision
-        if evidence != self._evidence:
-            self._evidence = evidence
-            self._next_search_at = {}
-        routes = {stored_name(name): each for name, each in checked.items()}
-        names = [
-            n
-            for n in observation.resources_maybe_compressed
-            if n not in routes or routes[n].is_bypassed
+        self._forget_misses_if_outdated(observation)
+        # The observation spells resources as the policy in etcd does, which may differ from the spec.
+        probed = {stored_name(name): routes for name, routes in gateway_routes.items()}
+        to_search = [
+            name
+            for name in observation.resources_maybe_compressed
+            if name not in probed or probed[name].is_bypassed
         ]
         try:
-            with_frames = [name for name in names if await self._finds(cluster, name, is_frame)]
-            observation = replace(
-                observation,
-                resources_found_compressed=tuple(
-                    name for name in with_frames if name not in routes
-                ),
-            )
+            with_frames = [name for name in to_search if await self._finds(cluster, name, is_frame)]
+            outside_policy = tuple(name for name in with_frames if name not in probed)
+            observation = replace(observation, resources_found_compressed=outside_policy)
             # From Kubernetes 1.38 on, an API server reads frames itself.
             if not has_server_before_1_38(observation):
                 return observation
-            bypassed = {name: routes[name] for name in with_frames if name in routes}
-            condition = await self._judge(observation, cluster, bypassed) if with_frames else None
-            return replace(
-                observation, readable=condition or await self._find_hidden(observation, cluster)
-            )
+            problem = None
+            if with_frames:
+                bypassed = {name: probed[name] for name in with_frames if name in probed}
+                problem = await self._check_routes(observation, cluster, outside_policy, bypassed)
+            if not problem:
+                problem = await self._check_encrypted_values(observation, cluster)
+            return replace(observation, readable=problem)
         except EtcdmaintError as error:
-            message = (
-                f"it is not known whether every API server can read {format_list(names)}: {error}"
-            )
+            message = f"it is not known whether every API server can read {format_list(to_search)}: {error}"
             return replace(observation, readable=Condition(None, error.reason, message))
 
-    async def _judge(
-        self, observation: RolloutState, cluster: ClusterClient, bypassed: dict[str, GatewayRoutes]
+    def _forget_misses_if_outdated(self, observation: RolloutState) -> None:
+        """Let all searches run again at once after a new audit of etcd's values, or a new gateway policy."""
+        policy_revision = observation.gateways.policy_revision if observation.gateways else None
+        audit_and_policy = (observation.audit, policy_revision)
+        if audit_and_policy != self._last_audit_and_policy:
+            self._last_audit_and_policy = audit_and_policy
+            self._next_search_at = {}
+
+    async def _check_routes(
+        self,
+        observation: RolloutState,
+        cluster: ClusterClient,
+        to_probe: tuple[str, ...],
+        bypassed: dict[str, GatewayRoutes],
     ) -> Condition | None:
-        """Check the routes of the resources with frames, and return a condition if there is a problem."""
+        """Return a condition if an API server may be unable to read the frames of these resources.
+
+        Those in `bypassed` are already known to be read without a gateway, so only the others are probed.
+        """
         # An operator that watches single namespaces may not check the API servers.
         if observation.watches_single_namespaces:
             return Condition(
@@ -108,12 +119,10 @@ class ReadableCheck:
                 "ApiServerUnknown",
                 f"etcd holds compressed values, and {WATCH_ALL_NAMESPACES_ADVICE}",
             )
-        others = await probe_routes(
-            self._checker, cluster, observation.resources_found_compressed or ()
-        )
+        others = await probe_routes(self._checker, cluster, to_probe)
         return readable_condition(bypassed | others, await servers_before_1_38(self._deps.api))
 
-    async def _find_hidden(
+    async def _check_encrypted_values(
         self, observation: RolloutState, cluster: ClusterClient
     ) -> Condition | None:
         """Return a condition if encrypted values may contain frames that API servers have written.
@@ -143,5 +152,5 @@ class ReadableCheck:
         search = self._searches.setdefault(key, ValueSearch(start, matches))
         _, found = await ask_any_voter(cluster, search.finds)
         if not found:
-            self._next_search_at[key] = now + _CHECKS_PER_SEARCH * self._every
+            self._next_search_at[key] = now + _CHECKS_PER_SEARCH * self._check_every_seconds
         return found

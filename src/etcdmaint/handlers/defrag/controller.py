@@ -1,19 +1,15 @@
 """Reconciles EtcdDefrag objects: executes each one's run, and deletes the object when its TTL has passed.
 
-A *run* defragments the members of one etcd cluster, one at a time. An EtcdDefrag takes this path:
+A run defragments the members of one etcd cluster, one at a time. `reconcile` adds a finalizer and executes the
+run with a `Runner`, which does the work in etcd and writes the status through a `DefragEnvironment`.
 
-1. kopf's event reaches `DefragController.on_update`, through `watch_kind` in `runtime/controller.py`.
-2. The loop in that file calls `DefragController.reconcile`, which adds the finalizer and calls `_execute`.
-3. `_execute` has `_build_sweep` build a `Runner`, and calls `Runner.run` in `defrag/runner.py`. That does the
-   work
-   in etcd. It finds the cluster and writes the status through `DefragEnvironment`.
+A member cannot be interrupted while it is in flight, that is, while it may be defragmenting. So if the object
+is deleted or the operator shuts down, the run is not cancelled, but asked to stop after that member. The
+finalizer keeps a deleted object until then.
 
-If its object is deleted or the operator shuts down, a run is not cancelled but asked to stop. It first waits
-for the member that is *in flight*: one that may be defragmenting now. The finalizer keeps a deleted object
-until then.
-
-Cozystack's etcd-operator may serve this kind too. A *deferral* says why a run is left to it. Its *older CRD*
-lacks our fields, so the API server drops them. A *rescue* is quota protection's work to free a full etcd.
+Cozystack's etcd-operator may serve this kind too, and does not know our lock in etcd. So that two operators do
+not defragment at once, a run is left to another controller that has written its status. `tracked.deferral`
+then says why. That operator's older CRD lacks our fields, so the API server drops them if it is installed.
 """
 
 from __future__ import annotations
@@ -80,11 +76,11 @@ class _ActiveRun:
 
 
 class DefragController(Controller[DeferrableObject]):
-    """Reconciles all EtcdDefrags. The parameter `tracked` of the inherited methods is one tracked EtcdDefrag.
+    """Reconciles all EtcdDefrags. `tracked` is always what this process remembers of one of them.
 
-    The base class calls `track` for a new object, and `reconcile` in a task for each, until `needs_no_task`. It
-    calls `stop` when the object is gone. Its `refresh` reads the object anew into `tracked.obj`, and
-    returns False if it is gone. `reconcile_requested.set()` has an object reconciled again at once.
+    The base class calls `track` for a new object, `reconcile` in a task for each until `needs_no_task`, and
+    `stop` when the object is gone. Its `refresh` reads the object anew into `tracked.obj`, and returns False if
+    it is gone. `reconcile_requested.set()` has an object reconciled again at once.
     """
 
     resource = ETCD_DEFRAGS
@@ -113,20 +109,30 @@ class DefragController(Controller[DeferrableObject]):
         Also notice whether another controller has written the status. The base class has `reconcile` called.
         """
         tracked = super().on_update(obj)
-        # Another field manager has written the status. Wake the object if that is news for a recent run, or if
-        # a run that was left to it (`deferral`) has finished. `deadline_floor` is an hour by default.
         if other_status_writer(obj):
-            deps = self._deps
-            finished = phase_of(tracked.obj).is_terminal
-            # A restarted watch lists every finished run again, and old runs need no second warning.
-            recent = not finished or deps.api.age_seconds(tracked.obj) < deps.timing.deadline_floor
-            if (recent and tracked.note_other_writer(obj, deps.events)) or (
-                finished and tracked.deferral
-            ):
-                tracked.reconcile_requested.set()
+            self._on_status_by_other_controller(tracked, obj)
         if tracked.is_being_deleted and (run := self._active_runs.get(tracked.ref.uid)):
             run.stop.set()
         return tracked
+
+    def _on_status_by_other_controller(self, tracked: DeferrableObject, obj: Json) -> None:
+        """Remember that another controller has written the status, and reconcile if that changes our part.
+
+        When we first see it, we may have to leave the run alone. When it finishes a run that we have left to
+        it, we have to apply the TTL.
+        """
+        is_finished = phase_of(tracked.obj).is_terminal
+        # `note_other_writer` may post a warning. A restarted watch lists every finished run again, and old runs
+        # need no second warning.
+        is_first_seen = False
+        if not is_finished or self._is_recent(tracked):
+            is_first_seen = tracked.note_other_writer(obj, self._deps.events)
+        if is_first_seen or (is_finished and tracked.deferral):
+            tracked.reconcile_requested.set()
+
+    def _is_recent(self, tracked: TrackedObject) -> bool:
+        """Return whether the object is younger than the shortest deadline of a run, an hour by default."""
+        return self._deps.api.age_seconds(tracked.obj) < self._deps.timing.deadline_floor
 
     def on_delete(self, uid: str) -> None:
         """Forget a deleted EtcdDefrag, but let the metrics keep its result."""
@@ -191,8 +197,7 @@ class DefragController(Controller[DeferrableObject]):
             if has_finalizer(tracked.obj):
                 self._deps.leadership.assert_held()
                 await set_finalizer(self._deps.api, tracked.ref, present=False)
-            # `seconds` is the longest that the run is left alone, or None if it is the other controller's for
-            # good.
+            # `max_seconds` is None if the run belongs to the other controller for good.
             return tracked.deferral.max_seconds if tracked.deferral else None
         if _is_unfinished(tracked):
             if self._draining:
@@ -220,12 +225,14 @@ class DefragController(Controller[DeferrableObject]):
         deps = self._deps
         deferral = None
         if _is_unfinished(tracked):
+            # Only a run for an EtcdCluster can be left to the other operator, so resolve clusterRef first.
             with contextlib.suppress(Unavailable):  # the run tries again before it begins
                 await deps.resolver.resolve(tracked.obj)
             deferral = await deps.coexistence.run_deferral(tracked.obj, tracked.other_writer)
-        # `record_deferral` stores the deferral. For a new reason it posts the Event, and returns True.
-        if tracked.record_deferral(deferral, deps.events):
+        has_new_reason = tracked.record_deferral(deferral, deps.events)
+        if has_new_reason:
             deps.instrumentation.deferred(OTHER_CONTROLLER)
+            # The object is unchanged, so no watch event tells the policies that this run needs no slot now.
             for listener in self.listeners:
                 listener(tracked, self.is_tracked(tracked.ref.uid))
         return deferral is not None
@@ -241,11 +248,15 @@ class DefragController(Controller[DeferrableObject]):
             cluster = self._deps.resolver.reference(tracked.obj)
             record_failure = partial(self.failure_metrics.record_reconcile_result, tracked.ref.uid)
             environment = DefragEnvironment(
-                self._deps, tracked.ref, defrag, cluster, record_failure
+                self._deps,
+                tracked.ref,
+                defrag,
+                resolved_cluster_ref=cluster,
+                on_status_write_error=record_failure,
             )
             ids = await self._member_ids(tracked, environment) if rows_lack_ids(tracked.obj) else {}
-            sweep = self._build_sweep(tracked, defrag, environment, run.stop)
-            state = (await sweep.run(read_run_state(tracked.obj, ids))).state
+            runner = self._build_runner(tracked, defrag, environment, run.stop)
+            state = (await runner.run(read_run_state(tracked.obj, ids))).state
             message = "a run has ended" if state.phase.is_terminal else "a run is left for later"
             log.info(message, extra={**log_fields, "phase": state.phase, "reason": state.reason})
         except InvalidInput as error:
@@ -256,15 +267,18 @@ class DefragController(Controller[DeferrableObject]):
             del self._active_runs[tracked.ref.uid]
             run.returned.set()
 
-    def _build_sweep(
+    def _build_runner(
         self,
         tracked: TrackedObject,
         defrag: EtcdDefrag,
         environment: DefragEnvironment,
         stop: asyncio.Event,
     ) -> Runner:
-        """Build the `Runner` that does what this EtcdDefrag asks for."""
-        operator = self._deps
+        """Build the `Runner` that does what this EtcdDefrag asks for.
+
+        The command line uses `Runner` too, so it gets all that only the operator knows as callbacks.
+        """
+        deps = self._deps
         spec = defrag.spec
         cluster = environment.cluster_ref
         request = RunRequest(
@@ -277,53 +291,58 @@ class DefragController(Controller[DeferrableObject]):
             allow_unsafe_version=defrag.allow_unsafe_version,
             created=defrag.created.isoformat(),
             cluster_ref=f"{tracked.ref.namespace}/{cluster.kind}/{cluster.name}",
-            age_seconds=operator.api.age_seconds(tracked.obj),
+            age_seconds=deps.api.age_seconds(tracked.obj),
             unattended=True,
             # A policy's run waits while the writes during a defragmentation may fill etcd.
             waits_for_room=bool(owner_policy_uid(tracked.obj)),
         )
-        key = (tracked.ref.namespace, cluster.name, cluster.kind)
-        has_connection = cluster.kind is ClusterKind.ETCD_CONNECTION
-        start_job = RoutineJob(operator.rescue_priority, operator.clock)
-        deps = RunDependencies(
+        cluster_key = (tracked.ref.namespace, cluster.name, cluster.kind)
+        report_probes_unknown = None
+        if cluster.kind is ClusterKind.ETCD_CONNECTION:
+            report_probes_unknown = partial(self.report_probes_unknown, cluster_key)
+        routine_start = RoutineJob(deps.rescue_priority, deps.clock)
+
+        def must_wait_for_rescue() -> bool:
+            """While the process lacks CPU time, freeing a full etcd goes before the start of this run."""
+            return routine_start.remaining_delay_seconds(cluster_key) > 0
+
+        def may_wait_for_fewer_writes() -> bool:
+            """Read the annotation at each call, because it can change while the run waits."""
+            return waits_for_writes(tracked.obj["metadata"].get("annotations"))
+
+        run_deps = RunDependencies(
             request=request,
             environment=environment,
-            leadership=operator.leadership,
+            leadership=deps.leadership,
             recorder=environment,
-            clock=operator.clock,
+            clock=deps.clock,
             stop=stop,
-            timing=operator.timing,
-            instrumentation=operator.instrumentation,
-            count_reclaimed=partial(count_reclaimed, key),
-            is_in_write_burst=partial(self.is_in_write_burst, key),
-            # While the process lacks CPU time, the start of a run waits for the rescue of a full etcd.
-            yields_to_rescue=lambda: start_job.remaining_delay_seconds(key) > 0,
-            may_wait_for_fewer_writes=lambda: waits_for_writes(
-                tracked.obj["metadata"].get("annotations")
-            ),
+            timing=deps.timing,
+            instrumentation=deps.instrumentation,
+            count_reclaimed=partial(count_reclaimed, cluster_key),
+            is_in_write_burst=partial(self.is_in_write_burst, cluster_key),
+            yields_to_rescue=must_wait_for_rescue,
+            may_wait_for_fewer_writes=may_wait_for_fewer_writes,
             sample_copy=sample_copy,
             read_raft_entry_bytes=read_bytes_per_revision,
-            report_probes_unknown=partial(self.report_probes_unknown, key)
-            if has_connection
-            else None,
+            report_probes_unknown=report_probes_unknown,
         )
-        return Runner(deps, queue=operator.queue, observer=operator.observer)
+        return Runner(run_deps, queue=deps.queue, observer=deps.observer)
 
     async def _member_ids(
         self, tracked: TrackedObject, environment: DefragEnvironment
     ) -> dict[str, int]:
         """Return the members' IDs by name, for status rows that were written through the older CRD.
 
-        If the cluster cannot be looked up, return no IDs, so that its members count as gone. But until the
-        object is `deadline_floor` old, an hour by default, ClusterNotReady and CredentialsUnavailable are
-        raised for a retry.
+        If the cluster cannot be looked up, return no IDs, so that its members count as gone. But while the
+        object is recent, ClusterNotReady and CredentialsUnavailable are raised for a retry.
         """
         try:
             names = (await environment.look()).member_names
         except ClusterNotFound:
             return {}
         except (ClusterNotReady, CredentialsUnavailable):
-            if self._deps.api.age_seconds(tracked.obj) < self._deps.timing.deadline_floor:
+            if self._is_recent(tracked):
                 raise
             return {}
         return {name: member_id for member_id, name in names.items()}
@@ -382,12 +401,10 @@ class DefragController(Controller[DeferrableObject]):
 
 
 def _is_unfinished(tracked: TrackedObject) -> bool:
-    """Return whether the run must go on. That of a deleted object must only while a member is in flight."""
-    return (
-        may_have_member_in_flight(tracked.obj)
-        if tracked.is_being_deleted
-        else not phase_of(tracked.obj).is_terminal
-    )
+    """Return whether the run must go on. If its object is deleted, it must only while a member is in flight."""
+    if tracked.is_being_deleted:
+        return may_have_member_in_flight(tracked.obj)
+    return not phase_of(tracked.obj).is_terminal
 
 
 def _expiry_time(obj: Json) -> datetime | None:

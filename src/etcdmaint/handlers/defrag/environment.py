@@ -1,10 +1,13 @@
 """Connects a defragmentation run to its EtcdDefrag: finds the cluster, writes the status, and posts Events.
 
-The run (`etcdmaint.defrag`) knows nothing of Kubernetes. `DefragController` gives it a `DefragEnvironment`,
-which it calls for all of that. The run's *record* is its whole state, and is kept in the status.
+The run (`etcdmaint.defrag`) knows nothing of Kubernetes, and calls a `DefragEnvironment` for all of that. A run
+can wait for a long time, during which its object may be edited, deleted, or taken by Cozystack's etcd-operator,
+which may serve this kind too. So `look` reads everything anew, and tells the run by an exception not to go on:
 
-Each call of `look` reads the object and its cluster anew, and checks that this operator may act. No failed
-request is retried here. The run itself waits and tries again.
+- RunGone: the object is deleted or is another controller's. The run ends without a status write.
+- StopRequested: the object now asks for something else, so the controller must start the run afresh.
+- ClusterNotReady or KubeError: the run may not or cannot act now. It waits and tries again, so no failed
+  request is retried here.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from http import HTTPStatus
 
 from etcdmaint.api.defrag import ClusterRef, EtcdDefrag
 from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
@@ -50,6 +54,13 @@ _SPEC_FAULT_REASONS = (ClusterNotFound.reason, InvalidInput.reason)
 """The reasons that mean a fault in the spec. `write_run_status` adds to their messages where to correct it."""
 
 
+@dataclass(slots=True)
+class _LastWrite:
+    """The EtcdDefrag as the last status write has left it. None before the first, and after a failure."""
+
+    obj: Json | None = None
+
+
 @dataclass(frozen=True, slots=True)
 class DefragEnvironment:
     """Implements `defrag.run.Environment` and `EventRecorder` for one EtcdDefrag.
@@ -66,8 +77,9 @@ class DefragEnvironment:
     """`spec.clusterRef` as `ClusterResolver` has resolved it. The kind may differ from that in the spec."""
     on_status_write_error: Callable[[KubeError], None] | None = None
     """Called when a status write fails. The run then waits, so the controller would not see the error."""
-    _written: list[Json] = field(default_factory=list, init=False, compare=False, repr=False)
-    """The object as the last `record` has left it. Empty before the first, and after a failure."""
+    _last_write: _LastWrite = field(
+        default_factory=_LastWrite, init=False, compare=False, repr=False
+    )
 
     @property
     def cluster_ref(self) -> ClusterRef:
@@ -77,27 +89,20 @@ class DefragEnvironment:
     async def look(self) -> Target:
         """Read the EtcdDefrag and its cluster anew, and return how to reach etcd and whether it is paused.
 
-        Raises ClusterNotReady while this operator may not act, and RunGone if the run is gone or is another
-        controller's. Raises StopRequested if a run that has not begun now asks for something else. For example,
-        an annotation has made it a dry run, or the watch has delivered it without the fields that only the
-        newer CRD has.
+        Raises one of the exceptions in this module's docstring if the run must not go on.
         """
         deps = self.deps
         try:
             obj = await _read(deps, self.ref)
             if phase_of(obj) is not RunPhase.RUNNING:
-                current = EtcdDefrag.parse(obj)
-                if (current.spec, current.dry_run) != (self.defrag.spec, self.defrag.dry_run):
-                    raise StopRequested("the EtcdDefrag has changed meanwhile")
-                # `resolve` returns the cluster's (namespace, name, kind).
-                if (await deps.resolver.resolve(obj))[-1] != self.cluster_ref.kind:
-                    raise StopRequested("clusterRef means another kind by now")
-                if not current.dry_run:
-                    await _check_policy(deps, obj)
+                await self._check_before_start(obj)
+            # This refuses the run if the other operator's CRD, which lacks our fields, may have dropped some.
             await deps.coexistence.check_run(obj)
             target = await deps.clusters.find(self.ref.namespace, self.cluster_ref)
         except Forbidden as error:
-            if error.status == 401:  # a failed authentication may pass, and is no missing right
+            if (
+                error.status == HTTPStatus.UNAUTHORIZED
+            ):  # a failed login may pass, and is no missing right
                 raise
             message = f"this operator lacks a right: {error}"
             raise ClusterNotReady("Forbidden", message) from None
@@ -108,6 +113,20 @@ class DefragEnvironment:
             setting_names=setting_names_for_run(obj, target.setting_names),
         )
 
+    async def _check_before_start(self, obj: Json) -> None:
+        """Raise if a run that has not begun is no longer what the newly read `obj` and its policy ask for."""
+        current = EtcdDefrag.parse(obj)
+        # The spec is immutable. But an annotation can make a dry run, and a watch that began before our CRD was
+        # installed may have delivered the object without our fields, such as `dryRun`.
+        if (current.spec, current.dry_run) != (self.defrag.spec, self.defrag.dry_run):
+            raise StopRequested("the EtcdDefrag has changed meanwhile")
+        # A reference to an EtcdCluster means an EtcdConnection only while the former kind is not installed.
+        _namespace, _name, kind = await self.deps.resolver.resolve(obj)
+        if kind != self.cluster_ref.kind:
+            raise StopRequested("clusterRef means another kind by now")
+        if not current.dry_run:
+            await _check_policy(self.deps, obj)
+
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
         """Return the probes of the member's Pod. They are unknown if the Pod cannot be found or read."""
         kind = self.cluster_ref.kind
@@ -115,7 +134,8 @@ class DefragEnvironment:
 
     async def record(self, state: RunState) -> None:
         """Write the run's state to the status of the EtcdDefrag."""
-        last_written = self._written.pop() if self._written else None
+        last_written = self._last_write.obj
+        self._last_write.obj = None
         try:
             obj = await write_run_status(
                 self.deps, self.ref, state, self.cluster_ref.kind, known=last_written
@@ -124,7 +144,7 @@ class DefragEnvironment:
             if self.on_status_write_error is not None:
                 self.on_status_write_error(error)
             raise
-        self._written[:] = [obj]
+        self._last_write.obj = obj
 
     def event(self, severity: EventSeverity, reason: str, message: str) -> None:
         """Post an Event on the EtcdDefrag, which is also logged."""
@@ -169,7 +189,7 @@ async def member_probes(
             timeout=deps.timing.rpc_timeout,
         )
     except (NotFound, Forbidden) as error:
-        if error.status == 401:
+        if error.status == HTTPStatus.UNAUTHORIZED:
             raise
         return Probes()
 
@@ -201,15 +221,20 @@ async def write_run_status(
             message = f"{message.rstrip('.')}. {how_to_change_spec(obj)}"
         status = status_from_state(obj, replace(state, message=message), deps.clock.now())
         # The clusterRef was resolved to another kind than the object shows. Record which.
-        if cluster_kind and cluster_kind != cluster_key_of(obj)[-1]:
+        _namespace, _name, shown_kind = cluster_key_of(obj)
+        if cluster_kind and cluster_kind != shown_kind:
             status["clusterKind"] = cluster_kind.value
         return status
 
     try:
-        # `update_status` returns `known` itself if it had nothing to write.
-        if known is not None and (obj := await deps.update_status(ref, known, wanted)) is not known:
-            return obj
-        # Where nothing was written, only a read shows what another client has done.
+        if known is not None:
+            updated = await deps.update_status(ref, known, wanted)
+            has_written = (
+                updated is not known
+            )  # `update_status` returns its argument if nothing has changed
+            if has_written:
+                return updated
+        # Without a write, the API server has not confirmed that `known` is current, so read the object.
         return await deps.update_status(ref, await _read(deps, ref), wanted)
     except NotFound as gone:
         raise RunGone(str(gone)) from None
@@ -246,7 +271,9 @@ async def _read(deps: ControllerDependencies, ref: ObjectRef) -> Json:
 
 
 def _require_ours(deps: ControllerDependencies, obj: Json) -> None:
-    """Raise RunGone if the object is left to another controller. That ends the run without a write."""
-    # `other_status_writer` is another field manager that has written the status, or "".
+    """Raise RunGone if the object is left to another controller, because that has written the status.
+
+    The other controller does not know our lock in etcd, so both could otherwise defragment at once.
+    """
     if deferral := deps.coexistence.deferral_to_writer(obj, other_status_writer(obj)):
         raise RunGone(deferral.message)

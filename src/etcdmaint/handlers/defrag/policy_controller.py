@@ -1,18 +1,21 @@
-"""Reconciles EtcdDefragPolicies: creates their EtcdDefrags (*runs*), deletes old ones, and writes the status.
+"""Reconciles EtcdDefragPolicies: creates their EtcdDefrags, deletes old ones, and writes the status.
 
-A policy asks for a run at each *tick*, a time of its cron schedule, or when a condition in `spec.when` is true.
-Conditions are judged by *samples*, the measurements that the controllers in `clusters/` pass to `on_measured`.
+A policy is to an EtcdDefrag (a run) what a CronJob is to a Job. It asks for a run at each tick of its cron
+schedule, or when a measurement of its cluster (a sample) meets a condition in `spec.when`. The pure function
+`decide` makes that choice. This file collects the facts for it and carries the decision out, whenever a run,
+the cluster or the policy changes, and at least once a minute. While nothing is due, it sends no request.
 
-`reconcile` calls `_decide_and_act`. That collects the facts (`_situation`), lets `decide` in
-`defrag/scheduling/decision.py` choose, and carries the decision out. This happens whenever a run, the cluster
-or the policy changes, and at least once a minute. While nothing is due, the API server gets no request.
+Most of the state here guards against three mistakes:
 
-A *slot* is one of --max-concurrent-runs. A run is `not_started` until it has a phase, and counts
-against the slots meanwhile. Another operator may serve these kinds too. A *deferral* says why an object is left
-to it: for at most `max_seconds`, or with None as long as it is that operator's.
-A `ClusterKey` is (namespace, name, kind).
+- Policies are reconciled concurrently, so two could create a run for one etcd, or take the last slot of
+  --max-concurrent-runs. So a policy enters its run in `_runs_being_created` before it awaits anything.
+- Creating a run and recording it in the status are two requests, and either can fail. So that the run is
+  neither lost nor counted twice, `PolicyState.unrecorded_create` remembers it in between.
+- Cozystack's etcd-operator may serve these kinds too. An object with a `deferral` is left to it. Its older CRD
+  drops our fields, such as `dryRun`, so the installed CRD is checked before each new run.
 
-A *rescue* is quota protection's work to free a full etcd. Routine work waits for it while CPU time is short.
+The controller's callbacks come first. They never await, and only update the state and wake policies. Then come
+`reconcile` and its steps, and last the metrics and Events.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
@@ -36,7 +39,7 @@ from etcdmaint.api.defrag_policy import (
 from etcdmaint.api.metadata import allowed_unsafe_version, generation_of
 from etcdmaint.api.objects import ClusterKey, nested_mapping
 from etcdmaint.api.vocabulary import EventSeverity, PolicyCondition, PolicyResult
-from etcdmaint.defrag.scheduling.decision import decide
+from etcdmaint.defrag.scheduling.decision import PolicyDecision, decide
 from etcdmaint.defrag.scheduling.policy_record import (
     ClusterSample,
     NewRun,
@@ -79,10 +82,19 @@ _WAIT_FOR_LIST_SECONDS = 1.0
 _DEFERRED_SECONDS = 60.0
 _MAX_SAMPLE_AGE: Final = timedelta(minutes=5)
 """The age at which a sample is no longer used. A cluster is normally measured twice a minute."""
-_UNANSWERED: Final = (
+_CREATE_FAILS_MESSAGE: Final = (
     "A run is due, but the API server fails to create it. The operator keeps trying, and its log has the "
     "error."
 )
+
+
+class _UnrecordedCreate(NamedTuple):
+    """A request to create a run, whose outcome the policy's status does not record yet."""
+
+    policy_generation: int
+    run: NewRun
+    outcome: RunAttempt | None
+    """None if the API server has not answered, so that the run may or may not exist."""
 
 
 @dataclass(slots=True, eq=False)
@@ -98,12 +110,12 @@ class PolicyState(DeferrableObject):
     compaction_hint: str = ""
     """A sentence for the condition Active, if the cluster is not being compacted."""
     crd_checked_spec: Json | None = None
-    """The spec that has passed the check that no older CRD has dropped fields of it."""
+    """The last spec that has passed `_check_crd`. None before that, and after a check that has failed."""
     spec_seen_at: float = 0.0
     """When the spec of `spec_seen_generation` was first seen."""
     spec_seen_generation: int = -1
-    unrecorded_create: tuple[int, NewRun, RunAttempt | None] | None = None
-    """The last create, until the status records it: the generation, the run, and the outcome if known."""
+    unrecorded_create: _UnrecordedCreate | None = None
+    """Set by `_create_run`, and cleared once the status is written or `_resume_unrecorded_attempt` ends it."""
     waiting_for_slot_since: datetime | None = None
     """Since when a due run has waited for one of the operator's slots for concurrent runs."""
     last_reported_attempt: RunAttempt | None = None
@@ -123,13 +135,9 @@ class PolicyState(DeferrableObject):
 class PolicyController(Controller[PolicyState]):
     """Reconciles all EtcdDefragPolicies, and follows their runs and clusters.
 
-    The parameter `tracked` of the inherited methods, and `state` elsewhere, is the `PolicyState` of
-    one policy. The base class keeps these in `_tracked` by UID, and iterating over `self` yields them. It calls
-    `track` for a new policy, and then `reconcile` in a task for each. `state.changed.set()` has it called again
-    at once. A controller is `has_listed_all` once it has read all objects of its kind.
-
-    Other controllers call `_on_run`, `_on_cluster` and `on_measured`. These only update what is remembered, and
-    wake policies. `_runs` indexes all EtcdDefrags, and `_index` finds the policies that name a cluster.
+    The base class keeps a `PolicyState` for each policy, and iterating over `self` yields them. It calls
+    `reconcile` in one task per policy, and again at once after `reconcile_requested.set()`, which wakes the
+    policy. The controllers of runs and clusters call `_on_run`, `_on_cluster` and `on_measured`.
     """
 
     resource = DEFRAG_POLICIES
@@ -142,26 +150,31 @@ class PolicyController(Controller[PolicyState]):
         self._defrags = defrags
         self._cluster_of = deps.resolver.key
         self._runs = RunIndex()
-        self._index = PolicyIndex[PolicyState]()
-        self._clusters: dict[str, Controller[Any]] = {}
+        self._policies_by_cluster = PolicyIndex[PolicyState]()
+        self._cluster_controllers: dict[str, Controller[Any]] = {}
         self._cluster_ids: dict[ClusterKey, int] = {}
-        self._claims: dict[str, ClusterKey] = {}
-        """For each policy that is about to create a run, by its UID, the cluster that the run is for."""
-        self._foreign_runs: dict[str, DeferrableObject] = {}
+        """etcd's own ID of each measured cluster, which shows when two objects lead to the same etcd."""
+        self._runs_being_created: dict[str, ClusterKey] = {}
+        """The cluster of each run that is about to be created, by its policy's UID.
+
+        Other policies count it as an unfinished run. A policy's entry is removed before its next decision, by
+        when a created run is in `_runs`, and at the end of its reconcile.
+        """
+        self._other_controllers_runs: dict[str, DeferrableObject] = {}
         """The unfinished runs that are left to another controller, by their UIDs."""
-        self.listeners.append(self._index.update)
+        self.listeners.append(self._policies_by_cluster.update)
         defrags.listeners.append(self._on_run)
 
     def follow_clusters(self, *controllers: Controller[Any]) -> None:
         """Follow these controllers of EtcdConnections and EtcdClusters, to know which clusters exist."""
         for controller in controllers:
-            self._clusters[controller.resource.kind] = controller
+            self._cluster_controllers[controller.resource.kind] = controller
             controller.listeners.append(self._on_cluster)
 
     def _on_cluster(self, cluster: TrackedObject, exists: bool) -> None:
         """Wake the policies of a cluster whose object has changed or is gone."""
         generation = generation_of(cluster.obj)
-        for state in self._index.policies_for(cluster.ref):
+        for state in self._policies_by_cluster.policies_for(cluster.ref):
             if self._cluster_of(state.obj) == cluster.ref.key:
                 if state.cluster_generation != generation:
                     # The new spec may lead to another etcd, so drop the samples.
@@ -172,7 +185,8 @@ class PolicyController(Controller[PolicyState]):
 
     def _cluster_fault(self, key: ClusterKey) -> tuple[PolicyResult, str] | None:
         """Return why a cluster gets no run, if it is known to be missing or paused. This sends no request."""
-        controller = self._clusters.get(key[-1])
+        _namespace, _name, kind = key
+        controller = self._cluster_controllers.get(kind)
         if controller is None or not controller.has_listed_all:
             return None
         cluster = controller.find(key)
@@ -183,7 +197,7 @@ class PolicyController(Controller[PolicyState]):
 
         The status is used because a new policy has no sample until the next measurement.
         """
-        connections = self._clusters.get(ETCD_CONNECTIONS.kind)
+        connections = self._cluster_controllers.get(ETCD_CONNECTIONS.kind)
         if connections is None or (connection := connections.find(key)) is None:
             return False
         conditions = nested_mapping(connection.obj, "status").get("conditions") or ()
@@ -206,29 +220,29 @@ class PolicyController(Controller[PolicyState]):
         """Return whether a policy has `spec.when` for this cluster, so that it must be measured."""
         return any(
             _when(state) is not None and self._cluster_of(state.obj) == cluster.key
-            for state in self._index.policies_for(cluster)
+            for state in self._policies_by_cluster.policies_for(cluster)
         )
 
     def acts_on_no_space(self, cluster: ObjectRef) -> bool:
         """Whether a policy has `when.noSpace` for this cluster. That is the default of any `when`."""
         return any(
             when.get("noSpace") is not False and self._cluster_of(state.obj) == cluster.key
-            for state in self._index.policies_for(cluster)
+            for state in self._policies_by_cluster.policies_for(cluster)
             if (when := _when(state)) is not None
         )
 
     def cluster_if_delayable(self, tracked: PolicyState) -> ClusterKey | None:
-        """Return the policy's cluster, because a decision may wait for another cluster's rescue.
+        """Return the policy's cluster if its decisions may be delayed, and otherwise None.
 
-        A policy with `startingDeadlineSeconds` must not wait, because a late decision could lose the run of a
-        tick.
+        While CPU time is short, routine work waits until another, full cluster has been freed. A policy with
+        `startingDeadlineSeconds` must not wait, because a late decision could lose the run of a tick.
         """
         has_deadline = "startingDeadlineSeconds" in nested_mapping(tracked.obj, "spec")
         return None if has_deadline else self._cluster_of(tracked.obj)
 
     def awaits_free_space(self, cluster: ObjectRef) -> bool:
         """Return whether a policy only waits for free space in this full cluster, to create a real run."""
-        for state in self._index.policies_for(cluster):
+        for state in self._policies_by_cluster.policies_for(cluster):
             if state.cluster == cluster.key:
                 with suppress(InvalidInput):
                     policy = EtcdDefragPolicy.parse(state.obj)
@@ -251,8 +265,7 @@ class PolicyController(Controller[PolicyState]):
         return bool(unfinished - self._runs.paused - state.abandoned_run_uids)
 
     def on_measured(self, cluster: ObjectRef, measurement: Measurement, *, compacted: bool) -> None:
-        """Give the measurement `measurement` to the cluster's policies as a sample, and wake those
-        that depend on it.
+        """Give the measurement to the cluster's policies as a sample, and wake those that depend on it.
 
         `compacted` says whether the cluster's history is being compacted. If not, the policies show a hint.
         """
@@ -265,7 +278,7 @@ class PolicyController(Controller[PolicyState]):
             no_space=no_space or AlarmKind.NOSPACE in measurement.alarms,
             members=measurement.members,
         )
-        for state in self._index.policies_for(cluster):
+        for state in self._policies_by_cluster.policies_for(cluster):
             if (state.cluster or self._cluster_of(state.obj)) != cluster.key:
                 continue
             state.samples = (*state.samples, sample)[-2:]
@@ -284,38 +297,48 @@ class PolicyController(Controller[PolicyState]):
     def _on_run(self, run: TrackedObject, exists: bool) -> None:
         """Update the index for an EtcdDefrag that has changed or is gone, and wake the affected policies."""
         owner = self._tracked.get(owner_policy_uid(run.obj))
-        self._foreign_runs.pop(run.ref.uid, None)
-        # Only set if the run was unfinished before this change.
-        cluster = self._runs.unfinished.get(run.ref.uid)
+        was_unfinished_on = self._runs.unfinished.get(run.ref.uid)
+        self._other_controllers_runs.pop(run.ref.uid, None)
         # A run that is being deleted without our finalizer will not go on, so it counts as gone.
         if exists and (has_finalizer(run.obj) or not run.is_being_deleted):
-            self._runs.put(run.obj, self._cluster_of(run.obj))
-            if isinstance(run, DeferrableObject) and run.deferral:
-                self._runs.not_started.discard(run.ref.uid)  # a deferred run takes no slot
-                if run.deferral.max_seconds is None and run.ref.uid in self._runs.unfinished:
-                    self._foreign_runs[run.ref.uid] = run
+            self._index_run(run)
         else:
-            # A deleted run's result stays in the index until its policy's status has counted it. For an unknown
-            # policy, it stays until all policies are listed.
-            counted = (
-                self.has_listed_all if owner is None else run.ref.name not in _uncounted_runs(owner)
-            )
-            self._runs.remove(run.obj, counted=counted)
+            self._remove_run(run, owner)
         if owner is not None:
             owner.reconcile_requested.set()
         if run.ref.uid not in self._runs.unfinished:
-            if cluster is not None:
-                self._on_run_end(run, cluster)
-            # A slot may be free now, so wake the policies that are next. Skip that during the first list: it
-            # brings thousands of finished runs, and no policy waits yet.
-            if self._defrags.has_listed_all:
-                waiting = sorted(
-                    (each for each in self if each.waiting_for_slot_since), key=self._rank
-                )
-                for each in waiting[: max(0, self._free_slots)]:
-                    each.reconcile_requested.set()
+            if was_unfinished_on is not None:
+                self._on_run_end(run, was_unfinished_on)
+            self._wake_policies_for_free_slots()
 
-    def _rank(self, state: PolicyState) -> tuple[bool, datetime, str]:
+    def _index_run(self, run: TrackedObject) -> None:
+        """Add or update a run in the index. One that is left to another controller takes none of our slots."""
+        self._runs.put(run.obj, self._cluster_of(run.obj))
+        if isinstance(run, DeferrableObject) and run.deferral:
+            self._runs.not_started.discard(run.ref.uid)
+            is_left_for_good = run.deferral.max_seconds is None
+            if is_left_for_good and run.ref.uid in self._runs.unfinished:
+                self._other_controllers_runs[run.ref.uid] = run
+
+    def _remove_run(self, run: TrackedObject, owner: PolicyState | None) -> None:
+        """Remove a deleted run from the index, but keep its result until its policy's status has counted it."""
+        if owner is None:
+            # Until all policies are listed, its policy may still turn up.
+            self._runs.remove(run.obj, counted=self.has_listed_all)
+        else:
+            self._runs.remove(run.obj, counted=run.ref.name not in _uncounted_runs(owner))
+
+    def _wake_policies_for_free_slots(self) -> None:
+        """Wake as many of the policies that wait for a slot as there are free slots."""
+        if not self._defrags.has_listed_all:
+            return  # the first list brings thousands of finished runs, and no policy waits yet
+        waiting = sorted(
+            (each for each in self if each.waiting_for_slot_since), key=self._slot_priority
+        )
+        for each in waiting[: max(0, self._free_slots)]:
+            each.reconcile_requested.set()
+
+    def _slot_priority(self, state: PolicyState) -> tuple[bool, datetime, str]:
         """Return the sort key by which policies get a free slot: the longest wait first.
 
         Policies whose work is delayed for a rescue come last.
@@ -346,12 +369,13 @@ class PolicyController(Controller[PolicyState]):
         """Return whether two objects lead to one etcd. Etcds can share an ID, so it counts per namespace."""
         cluster_id = self._cluster_ids.get(one)
         has_same_id = cluster_id is not None and self._cluster_ids.get(other) == cluster_id
-        return one == other or (has_same_id and one[0] == other[0])
+        has_same_namespace = one[0] == other[0]
+        return one == other or (has_same_id and has_same_namespace)
 
     @property
     def _free_slots(self) -> int:
         """How many more runs could begin now, after those that are about to begin or to be created."""
-        return self._deps.queue.free - len(self._runs.not_started) - len(self._claims)
+        return self._deps.queue.free - len(self._runs.not_started) - len(self._runs_being_created)
 
     async def reconcile(self, tracked: PolicyState) -> float | None:
         """Check that this operator may act on the policy, update its state, and call `_decide_and_act`.
@@ -370,7 +394,8 @@ class PolicyController(Controller[PolicyState]):
             tracked.cluster = cluster
             tracked.samples = ()
         # Before the clusters are known, a policy for a missing one would look ready.
-        clusters = self._clusters.get(cluster[-1])
+        _namespace, _name, kind = cluster
+        clusters = self._cluster_controllers.get(kind)
         if not self._defrags.has_listed_all or (
             clusters is not None and clusters.is_listing_first_time
         ):
@@ -391,119 +416,142 @@ class PolicyController(Controller[PolicyState]):
         try:
             policy = EtcdDefragPolicy.parse(tracked.obj)
         except InvalidInput as error:
-            fault = Condition(False, error.reason, str(error))
-            conditions = {PolicyCondition.READY: fault, PolicyCondition.ACTIVE: fault}
-            status = EtcdDefragPolicyStatus.from_object(tracked.obj).model_copy(
-                update={"next_schedule_time": None}
-            )
-            await self._write_policy_status(tracked, status, conditions)
+            await self._report_invalid_spec(tracked, error)
             return None
         tracked.waiting_for_slot_since = waiting_since
-        tracked.abandoned_run_uids = {
-            run.ref.uid
-            for run in tuple(self._foreign_runs.values())
-            if run.ref.namespace == tracked.ref.namespace
-            and await self._deps.coexistence.is_abandoned(run.other_writer_wrote_at)
-        }
+        tracked.abandoned_run_uids = await self._find_abandoned_runs(tracked.ref.namespace)
         if tracked.spec_seen_generation != tracked.generation:
             tracked.spec_seen_generation = tracked.generation
             tracked.spec_seen_at = self._deps.clock.monotonic()
-        cluster_reason, _ = self._cluster_fault(cluster) or (None, "")
-        is_paused = policy.suspended or cluster_reason is PolicyResult.CLUSTER_PAUSED
-        if tracked.was_paused and not is_paused:
-            tracked.ignore_samples_before = (
-                self._deps.clock.now()
-            )  # People pause to defragment by hand.
-        tracked.was_paused = is_paused
+        self._track_pause(tracked, policy, cluster)
         try:
             return await self._decide_and_act(tracked, policy)
         finally:
-            self._claims.pop(tracked.ref.uid, None)
+            self._runs_being_created.pop(tracked.ref.uid, None)
+
+    async def _report_invalid_spec(self, state: PolicyState, error: InvalidInput) -> None:
+        fault = Condition(False, error.reason, str(error))
+        conditions = {PolicyCondition.READY: fault, PolicyCondition.ACTIVE: fault}
+        status = EtcdDefragPolicyStatus.from_object(state.obj).model_copy(
+            update={"next_schedule_time": None}
+        )
+        await self._write_policy_status(state, status, conditions)
+
+    async def _find_abandoned_runs(self, namespace: str) -> set[str]:
+        """Return the UIDs of the unfinished runs in this namespace that another controller has given up."""
+        return {
+            run.ref.uid
+            for run in tuple(
+                self._other_controllers_runs.values()
+            )  # a copy, because `_on_run` may run during an await
+            if run.ref.namespace == namespace
+            and await self._deps.coexistence.is_abandoned(run.other_writer_wrote_at)
+        }
+
+    def _track_pause(
+        self, state: PolicyState, policy: EtcdDefragPolicy, cluster: ClusterKey
+    ) -> None:
+        """When a pause ends, ignore the samples so far, because people pause to defragment by hand."""
+        cluster_reason, _ = self._cluster_fault(cluster) or (None, "")
+        is_paused = policy.suspended or cluster_reason is PolicyResult.CLUSTER_PAUSED
+        if state.was_paused and not is_paused:
+            state.ignore_samples_before = self._deps.clock.now()
+        state.was_paused = is_paused
 
     async def _decide_and_act(self, state: PolicyState, policy: EtcdDefragPolicy) -> float:
         """Decide, write the status, and create a run that is due. Return the seconds until the next decision.
 
-        After a create, the loop decides again, so that the status records the outcome. Once no run is due, the
-        runs beyond the history limit and the withdrawn ones are deleted.
+        If no run is due, the loop makes one pass. Otherwise it creates the run and decides again with the
+        outcome, or with the CRD's refusal, so that the status records what has happened.
         """
-        refusal = None
+        crd_refusal = None
         if state.crd_checked_spec != state.obj["spec"]:
             state.samples = ()  # the new spec may name another cluster
-            refusal = await self._check_crd(state)
-        attempt = await self._resume_unrecorded_attempt(state, policy) if refusal is None else None
+            crd_refusal = await self._check_crd(state)
+        attempt = (
+            await self._resume_unrecorded_attempt(state, policy) if crd_refusal is None else None
+        )
         while True:
-            self._claims.pop(state.ref.uid, None)
-            decision = decide(self._situation(state, policy, refusal, attempt))
+            self._runs_being_created.pop(
+                state.ref.uid, None
+            )  # a policy must not wait for its own entry
+            decision = decide(self._collect_inputs(state, policy, crd_refusal, attempt))
             if decision.run_to_create is not None:
-                # Claim the cluster before any await: the same measurement wakes its other policies too.
-                self._claims[state.ref.uid] = self._cluster_of(state.obj)
-            # `decision.waiting_for_slot_since` is None unless a due run waits for a slot.
-            # Keep the earliest start of that wait.
-            state.waiting_for_slot_since = decision.waiting_for_slot_since and min(
-                state.waiting_for_slot_since or decision.waiting_for_slot_since,
-                decision.waiting_for_slot_since,
-            )
-            deleted_runs = [
-                run
-                for run in self._runs.by_policy.get(state.ref.uid, {})
-                if not self._defrags.is_tracked(run)
-            ]
-            if not await self._write_policy_status(state, decision.status, decision.conditions):
+                # Do this before any await, because the same measurement wakes the cluster's other policies too.
+                self._runs_being_created[state.ref.uid] = self._cluster_of(state.obj)
+            _track_slot_wait(state, decision.waiting_for_slot_since)
+            if not await self._record_decision(state, decision):
                 return 0.0  # the policy was edited or deleted meanwhile
-            state.unrecorded_create = None
-            self._runs.forget(state.ref.uid, deleted_runs)
-            state.deleted_run_uids.intersection_update(self._runs.by_policy.get(state.ref.uid, ()))
-            # `told` is the attempt to create a run that is now to be reported.
-            if decision.attempt_to_report is not None:
-                self._report_attempt(state, decision.attempt_to_report)
             if decision.run_to_create is None:
                 # Delete last, so that a webhook that is down cannot block the creation of the next run.
-                for run in decision.expired_runs:
-                    await self._delete(state, run.obj)
-                for run in decision.withdrawn_runs:
-                    if await self._delete(state, run.obj):
-                        why = "is suspended" if policy.suspended else "makes only dry runs"
-                        message = (
-                            f"Deleted EtcdDefrag {run.name} before it began: the policy {why}."
-                        )
-                        self._deps.events.post(
-                            state.ref, EventSeverity.NORMAL, "WithdrewRun", message
-                        )
+                await self._delete_unwanted_runs(state, policy, decision)
                 return decision.seconds_until_next_decision
-            refusal = await self._check_crd(state)
+            crd_refusal = await self._check_crd(state)
             if generation_of(state.obj) != state.generation:
                 return 0.0  # edited meanwhile, and a run must not mix two specs
-            if refusal is None:
+            if crd_refusal is None:
                 attempt = await self._create_run(state, policy, decision.run_to_create)
 
-    def _situation(
+    async def _record_decision(self, state: PolicyState, decision: PolicyDecision) -> bool:
+        """Write the decision's status, forget what that now records, and report the last attempt.
+
+        Return False, and keep everything, if the policy was edited or deleted meanwhile.
+        """
+        # List these before the write, because the status may not count a run that is deleted during it.
+        deleted_run_uids = [
+            uid
+            for uid in self._runs.by_policy.get(state.ref.uid, {})
+            if not self._defrags.is_tracked(uid)
+        ]
+        if not await self._write_policy_status(state, decision.status, decision.conditions):
+            return False
+        state.unrecorded_create = None
+        self._runs.forget(state.ref.uid, deleted_run_uids)
+        state.deleted_run_uids.intersection_update(self._runs.by_policy.get(state.ref.uid, ()))
+        if decision.attempt_to_report is not None:
+            self._report_attempt(state, decision.attempt_to_report)
+        return True
+
+    async def _delete_unwanted_runs(
+        self, state: PolicyState, policy: EtcdDefragPolicy, decision: PolicyDecision
+    ) -> None:
+        """Delete the runs beyond the history limit, and unstarted ones that the policy no longer allows."""
+        for run in decision.expired_runs:
+            await self._delete(state, run.obj)
+        for run in decision.withdrawn_runs:
+            if await self._delete(state, run.obj):
+                why = "is suspended" if policy.suspended else "makes only dry runs"
+                message = f"Deleted EtcdDefrag {run.name} before it began: the policy {why}."
+                self._deps.events.post(state.ref, EventSeverity.NORMAL, "WithdrewRun", message)
+
+    def _collect_inputs(
         self,
         state: PolicyState,
         policy: EtcdDefragPolicy,
-        refusal: Condition | None,
+        crd_refusal: Condition | None,
         attempt: RunAttempt | None,
     ) -> PolicyInputs:
         """Collect what `decide` must know about the policy, its runs, its cluster and the free slots."""
         now = self._deps.api.server_now()
         key = self._cluster_of(state.obj)
-        rank = self._rank(state)
+        priority = self._slot_priority(state)
         # The namespace of each run that gets a slot first: those of policies with a better rank, new runs, and
         # runs that are about to be created.
-        ahead = [
+        namespaces_ahead = [
             other.ref.namespace
             for other in self
-            if other.waiting_for_slot_since and self._rank(other) < rank
+            if other.waiting_for_slot_since and self._slot_priority(other) < priority
         ]
-        ahead += (
+        namespaces_ahead += (
             self._runs.unfinished[uid][0]
             for uid in self._runs.not_started
             if uid in self._runs.unfinished
         )
-        ahead += (namespace for namespace, _, _ in self._claims.values())
+        namespaces_ahead += (namespace for namespace, _, _ in self._runs_being_created.values())
         own_runs = self._runs.by_policy.get(state.ref.uid, {})
         unfinished = {
             uid
-            for uid, other in (self._runs.unfinished | self._claims).items()
+            for uid, other in (self._runs.unfinished | self._runs_being_created).items()
             if self._is_same_etcd(key, other) and uid not in state.abandoned_run_uids
         }
         is_full = bool(state.samples) and state.samples[-1].no_space
@@ -523,8 +571,10 @@ class PolicyController(Controller[PolicyState]):
             cluster_has_unfinished_run=bool(unfinished),
             unfinished_runs_are_paused=unfinished <= self._runs.paused
             and not self._has_working_run(state),
-            has_free_slot=self._deps.queue.has_room(state.ref.namespace, ahead, full=is_full),
-            refusal=refusal,
+            has_free_slot=self._deps.queue.has_room(
+                state.ref.namespace, namespaces_ahead, full=is_full
+            ),
+            refusal=crd_refusal,
             attempt=attempt,
             cluster_fault=self._cluster_fault(key),
             compaction_hint=state.compaction_hint,
@@ -549,27 +599,29 @@ class PolicyController(Controller[PolicyState]):
     async def _resume_unrecorded_attempt(
         self, state: PolicyState, policy: EtcdDefragPolicy
     ) -> RunAttempt | None:
-        """Return the outcome of the last create if the status does not record it yet.
+        """Settle a create that an error has kept out of the status. Return an outcome that is still to record.
 
-        A create that got no answer is repeated, unless the spec has changed, the policy is suspended, or the
-        run is known to have been created and deleted. For the run of a tick, that is left to `decide`.
+        A create that got no answer is repeated by the same name, so that it cannot make a second run.
         """
         if state.unrecorded_create is None:
             return None
-        generation, run, attempt = state.unrecorded_create
-        if generation == state.generation and not policy.suspended:
-            if attempt is None and self._was_created_and_deleted(state, run):
+        generation, run, outcome = state.unrecorded_create
+        is_still_wanted = generation == state.generation and not policy.suspended
+        if is_still_wanted:
+            if outcome is None and self._was_created_and_deleted(state, run):
                 message = f"Created EtcdDefrag {run.name} ({run.cause})."
-                attempt = RunAttempt(run, PolicyResult.CREATED, message)
-            if attempt is not None:
-                if not _is_recorded(state, run):
-                    return attempt
-                self._report_attempt(state, attempt)  # the status write succeeded without an answer
+                outcome = RunAttempt(run, PolicyResult.CREATED, message)
+            if outcome is not None and not _is_recorded(state, run):
+                return outcome
+            if outcome is not None:
+                # The status was written, but the answer was lost. Only the Event and metric are missing.
+                self._report_attempt(state, outcome)
                 state.unrecorded_create = None
                 return None
-            if run.tick is None:  # `decide` names the run of a tick again, by the same name
+            if run.tick is None:
                 return await self._create_run(state, policy, run)
-        # The create is not repeated here, but it may have succeeded. If so, add the run to the index.
+        # The run is no longer wanted, or it is that of a tick, which `decide` asks for again by the same name.
+        # The create may have succeeded all the same, so look for the run and add it to the index.
         with suppress(NotFound):
             self._defrags.on_update(
                 await self._deps.api.get(ETCD_DEFRAGS, state.ref.namespace, run.name)
@@ -589,7 +641,7 @@ class PolicyController(Controller[PolicyState]):
         self, state: PolicyState, policy: EtcdDefragPolicy, run: NewRun
     ) -> RunAttempt:
         """Create the run, unless the policy has changed. After a KubeError, the caller must try again."""
-        self._claims[state.ref.uid] = self._cluster_of(state.obj)
+        self._runs_being_created[state.ref.uid] = self._cluster_of(state.obj)
         # Read the policy anew. The watch may have dropped fields of the newer CRD, above all `dryRun`.
         current = await read_checking_uid(self._deps.api, state.ref)
         cluster = await self._deps.resolver.resolve(current)
@@ -601,7 +653,7 @@ class PolicyController(Controller[PolicyState]):
             raise Conflict(f"EtcdDefragPolicy {state.ref} has changed meanwhile")
         resolved = {"cluster_ref": self._deps.resolver.reference(current)}
         policy = policy.model_copy(update={"spec": policy.spec.model_copy(update=resolved)})
-        state.unrecorded_create = (state.generation, run, None)
+        state.unrecorded_create = _UnrecordedCreate(state.generation, run, outcome=None)
         try:
             attempt = await create_policy_run(
                 self._deps, policy, current["spec"], run, self._defrags.on_update
@@ -609,7 +661,7 @@ class PolicyController(Controller[PolicyState]):
         except Unavailable:
             await self._report_failing_create(state)
             raise
-        state.unrecorded_create = (state.generation, run, attempt)
+        state.unrecorded_create = _UnrecordedCreate(state.generation, run, outcome=attempt)
         return attempt
 
     async def _report_failing_create(self, state: PolicyState) -> None:
@@ -620,7 +672,7 @@ class PolicyController(Controller[PolicyState]):
         status = EtcdDefragPolicyStatus.from_object(state.obj)
         active = find_condition(status.conditions, PolicyCondition.ACTIVE) or {}
         if active.get("status") == "True":
-            failing = Condition(True, str(active.get("reason")), _UNANSWERED)
+            failing = Condition(True, str(active.get("reason")), _CREATE_FAILS_MESSAGE)
             await self._write_policy_status(
                 state, status, {PolicyCondition.READY: failing, PolicyCondition.ACTIVE: failing}
             )
@@ -702,6 +754,14 @@ class PolicyController(Controller[PolicyState]):
             self._deps.events.post(state.ref, severity, reason, attempt.message)
 
 
+def _track_slot_wait(state: PolicyState, waiting_since: datetime | None) -> None:
+    """Keep the earliest start of a due run's wait for a slot. None means that no run waits any longer."""
+    if waiting_since is None or state.waiting_for_slot_since is None:
+        state.waiting_for_slot_since = waiting_since
+    else:
+        state.waiting_for_slot_since = min(state.waiting_for_slot_since, waiting_since)
+
+
 def _run_settings(policy: EtcdDefragPolicy) -> tuple[object, ...]:
     """Return all that decides about a run: the spec, and what the annotations add to it."""
     allowed = allowed_unsafe_version(policy.metadata.annotations)
@@ -719,7 +779,7 @@ def _is_recorded(state: PolicyState, run: NewRun) -> bool:
 def _uncounted_runs(state: PolicyState) -> set[str]:
     """Return the names of the policy's runs whose results its status has not counted yet."""
     names = {each.name for each in EtcdDefragPolicyStatus.from_object(state.obj).active}
-    return names | {state.unrecorded_create[1].name} if state.unrecorded_create else names
+    return names | {state.unrecorded_create.run.name} if state.unrecorded_create else names
 
 
 def _is_fresh(samples: Sequence[ClusterSample], now: datetime) -> bool:

@@ -39,7 +39,7 @@ class Starved(Replica):
         defrag = EtcdDefrag.parse(now.obj)
         environment = Mock(cluster_ref=defrag.spec.cluster_ref)
         monkeypatch.setattr("etcdmaint.handlers.defrag.controller.Runner", lambda deps, **_: deps)
-        self.run_deps = self.runs._build_sweep(now, defrag, environment, Mock())
+        self.run_deps = self.runs._build_runner(now, defrag, environment, Mock())
 
     def set_policy(self, **spec):
         self.nightly = self.track(self.policies, "nightly", spec=REF | spec)
