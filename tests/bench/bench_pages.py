@@ -29,14 +29,14 @@ REWRITE_SCAN = """
 import asyncio, sys, click
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
 from etcdmaint.cli.source.connection import with_connection
-from etcdmaint.cli.source.scanning import Scope, reading_cluster
+from etcdmaint.cli.source.scanning import ScanOptions, reading_cluster
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.rollout.rewrite.in_etcd import Goal, RewritePass
+from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal, RewritePass
 from etcdmaint.storage.scan import ScanProgress
 
 async def scan(connection):
-    async with reading_cluster(connection, Scope(Keyspace())) as etcd:
-        await RewritePass.scan(etcd.scanner, ScanProgress(), Goal())
+    async with reading_cluster(connection, ScanOptions(Keyspace())) as etcd:
+        await RewritePass.scan(etcd.scanner, ScanProgress(), RewriteGoal())
 
 click.command()(with_connection(ANY_RUNNING_ETCD)(lambda connection: asyncio.run(scan(connection))))()
 """

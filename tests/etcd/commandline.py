@@ -39,7 +39,7 @@ from pathlib import Path
 from etcdmaint.cli.app import main
 from etcdmaint.cli.defrag import run
 from etcdmaint.cli.defrag.run import TerminalRun
-from etcdmaint.defrag.record import Outcome
+from etcdmaint.api.vocabulary import MemberOutcome
 
 folder = Path(sys.argv.pop(1))
 
@@ -47,7 +47,7 @@ tell = TerminalRun.turn
 
 def turn(self, turn):
     tell(self, turn)
-    if turn.row.outcome is Outcome.PENDING:
+    if turn.row.outcome is MemberOutcome.PENDING:
         (folder / "turn").write_text(turn.row.name)
         while not (folder / "go").exists():
             time.sleep(0.01)

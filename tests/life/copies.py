@@ -230,7 +230,7 @@ async def _protect(etcd):
         read_key=key,
         read_compacted=compacted,
         read_changes=changes,
-        halved_for_bulk=whole,
+        halve_for_mass_deletion=whole,
         wait_for_compaction=etcd.wait_for_compaction,
     ):
         while True:

@@ -560,7 +560,7 @@ CAUSES = {
     },
     "EtcdGatewayValueDamaged": {
         "the gateway is scraped": Cause(
-            lambda it: it.gateway.verified("pods", intact=False),
+            lambda it: it.gateway.count_verified_value("pods", intact=False),
             {'gateway_verified_values_total{resource="pods", result="damaged"}': 1},
         ),
         "the operator reads its record": Cause(

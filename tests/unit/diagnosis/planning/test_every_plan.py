@@ -25,7 +25,8 @@ STATES = max(1500, 10 * int(os.environ.get("ETCDMAINT_EXAMPLES", "0")))
 MORE_ROOM = StepEffect.RAISES_QUOTA | StepEffect.FREES_VOLUME
 # The other rules trust the effects, so these words must not come without them.
 WORDS = {
-    r"restart the members|restart etcd|^Restart |double their|one member at a time\.": StepEffect.RESTARTS_MEMBERS,
+    r"restart the members|restart etcd|^Restart |double their": StepEffect.RESTARTS_MEMBERS,
+    r"one member at a time\.": StepEffect.RESTARTS_MEMBERS,
     r"to a fast disk": StepEffect.RESTARTS_MEMBERS,
     r"raise --quota|double their|with --quota-backend-bytes=": StepEffect.RAISES_QUOTA,
     r"^Stop |etcdmaint brake|--brake=": StepEffect.STOPS_WRITER,

@@ -6,9 +6,10 @@ from collections import defaultdict
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout, WrongMember
+from etcdmaint.protection.protector import AllowedActions
 from etcdmaint.protection.rescue.activity import SHORT_TURN_SECONDS
 from tests.unit.defrag.pretended import QUOTA, now, timeless
-from tests.unit.protection.protected import RESCUE, Protection, fill, with_tickets
+from tests.unit.protection.protected import RESCUE, fill, with_tickets
 from tests.unit.protection.restarting import beside
 
 
@@ -39,7 +40,7 @@ def test_it_is_at_work_through_compaction_and_defragmentations_and_not_afterward
 
 
 def test_a_rescue_that_is_off_is_never_at_work(scene):
-    early_only = Protection(rescue=False, retention=object())
+    early_only = AllowedActions(rescue=False, retention=object())
     assert timeless(fill(scene, early_only)) == "RescueOff"
     assert not is_ever_at_work(scene)
 
