@@ -1,16 +1,12 @@
 """Keeps a connection to the etcd of one EtcdConnection or EtcdCluster, and has that etcd's health measured.
 
-The controllers for the status, for compaction and for quota protection each use an `EtcdMonitor` per object.
-The monitors of one object share their connection through a pool. The measuring is in `surveyor.py`.
+A connection goes stale: members come and go, Secrets are replaced, and a cluster can be restored under another
+ID. So the object and its Secrets are read again every ten minutes, the member list every five, and both after
+a failure. The API server may be down because of this very etcd, so the last known settings then stay in use.
 
-Members come and go, Secrets are replaced, and a cluster can be restored under another ID. So the object and
-its Secrets are read again every ten minutes, and at once after a failure.
-
-The *target* is the endpoints and credentials from the object. Its *seeds* are the endpoints of the spec. To
-*dial* is to open a connection. A *survey* asks all members for their status.
-
-All connections for an EtcdConnection share one `ClusterMemory`. Its `last_seen` has the members that they have
-found, and says which seeds lead to no member or to another cluster.
+The controllers for the status, for compaction and for quota protection each have their own `EtcdMonitor` for
+an object, and these share one connection through a pool. `open` keeps that connection up to date. `measure`
+does the same, and then lets a `Surveyor` query the members.
 """
 
 from __future__ import annotations
@@ -36,7 +32,7 @@ from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.kube.targets.pod_hosts import PodHosts
 
 # The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open.
-_KEEPALIVE = 30.0
+_KEEPALIVE_SECONDS = 30.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,7 +77,9 @@ class EtcdMonitor:
         )
         self._connection: SharedConnection | None = None
         self._target_generation = -1
+        """The `metadata.generation` for which `target` was read."""
         self._target_read_at = -math.inf
+        """The monotonic time of that read. Setting it to -inf makes the next read due."""
         self._must_reread_members = False
 
     # Connecting
@@ -111,12 +109,8 @@ class EtcdMonitor:
         redial_after_failure: bool = False,
     ) -> ClusterClient | None:
         """Do the work of `open`. `check_seeds` also checks that the spec's endpoints lead to one cluster."""
-        # Another connection has found that an endpoint of the spec leads to another cluster. Check now.
-        if (
-            self.target
-            and (last_seen := self.target.access.memory.last_seen)
-            and last_seen.has_conflict
-        ):
+        if self._has_endpoint_conflict():
+            # We may be talking to the wrong etcd, so even an urgent caller has to wait for the check.
             urgent = False
             check_seeds = True
         spec_changed = generation != self._target_generation
@@ -131,25 +125,45 @@ class EtcdMonitor:
                 )
                 self.client = self._connection.client
                 self._target_read_at = now
-            interval = 0.0 if self._must_reread_members else self._intervals.refresh_members
-            self._must_reread_members = False
-            await self._connection.refresh(now, interval)
-            # The check compares the seeds' answers with `last_seen`, and stores its result there.
+            await self._refresh_members(self._connection, now)
+            # The check compares with the members that were seen earlier, so it needs some.
             if check_seeds and self.target and self.target.access.memory.last_seen:
                 await self._connection.client.check_seeds()
-            # Quota protection's first step needs the sizes. Later, only the measurements read them again.
+            # Quota protection needs the sizes of the members' Pods and volumes before the first measurement.
             if self.target and isinstance(self.target.hosts, PodHosts) and not urgent:
                 await self.target.hosts.read_if_members_changed(self._connection.client.members)
         except KubeError:
-            raise
+            raise  # this is no fault of etcd, so the connection is kept
         except EtcdmaintError as error:
             self.error = error
-            # Offer the connection to no other monitor: the cluster may have been restored under another ID.
-            if self._connection is not None:
-                self._deps.connections.retire(self._connection)
-            await self.close()
-            self.reread_everything()
+            await self._discard_connection()
         return self.client
+
+    def _has_endpoint_conflict(self) -> bool:
+        """Return whether an endpoint of the spec was found to lead to another cluster.
+
+        All connections for one EtcdConnection record what they see in the same `memory`, so the finding may
+        come from another controller.
+        """
+        last_seen = self.target.access.memory.last_seen if self.target else None
+        return bool(last_seen and last_seen.has_conflict)
+
+    async def _refresh_members(self, connection: SharedConnection, now: float) -> None:
+        """Read the member list if it is too old, or if `reread_members` has asked for it."""
+        max_age_seconds = 0.0 if self._must_reread_members else self._intervals.refresh_members
+        self._must_reread_members = False
+        await connection.refresh(now, max_age_seconds)
+
+    async def _discard_connection(self) -> None:
+        """Give up a connection that has failed, so that the next `open` starts from scratch.
+
+        Other monitors may still use it, and then it stays open. But the pool must not hand it out again,
+        because the cluster may have been restored under another ID.
+        """
+        if self._connection is not None:
+            self._deps.connections.retire(self._connection)
+        await self.close()
+        self.reread_everything()
 
     async def _connect(self, generation: int, *, redial_after_failure: bool) -> SharedConnection:
         """Read the object and its Secrets, and return a connection for them, if possible the current one."""
@@ -159,8 +173,8 @@ class EtcdMonitor:
         except (KubeError, ClusterNotReady) as error:
             if self.target is None or generation != self._target_generation:
                 raise
-            # The spec is the same, so go on with what is known. Either the API server is down, perhaps
-            # because of this etcd, or the cluster is being changed. Only the first allows a new connection.
+            # The spec is unchanged, so the old settings still serve. Keep the connection if there is one.
+            # Otherwise dial with them if the API server is down, but not while the cluster is being changed.
             if self._connection is not None:
                 return self._connection
             if isinstance(error, ClusterNotReady):
@@ -169,19 +183,21 @@ class EtcdMonitor:
         except EtcdmaintError:
             self.target = None
             raise
-        address = target.dial_settings
+        dial_settings = target.dial_settings
         self.target = target
         self._target_generation = generation
-        if self._connection is not None and self._connection.dial_settings == address:
+        if self._connection is not None and self._connection.dial_settings == dial_settings:
             return self._connection
         await self.close()
         self._must_reread_members = False
         self._surveyor.forget_readings()
         deps = self._deps
-        dial = partial(deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE)
+        dial = partial(
+            deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE_SECONDS
+        )
         return await deps.connections.acquire(
             self._ref.uid,
-            address,
+            dial_settings,
             dial,
             deps.clock,
             self._ref.namespace,
@@ -232,24 +248,32 @@ class EtcdMonitor:
         target = self.target
         survey, measurement = await self._measure_once(client, target, compaction_gap)
         if self._surveyor.forget_if_restored(survey):
-            # That verdict rests on readings from before the restore.
+            # The checks have compared with readings from before the restore, so measure again without them.
             _, measurement = await self._measure_once(client, target, compaction_gap)
             measurement.restored = True
-        if known := target.access.memory.known_cluster:
-            if measurement.answered:
-                with suppress(EtcdError):
-                    now = self._deps.clock.monotonic()
-                    await known.refresh_kube_system_digest(
-                        client.cluster_id, voter_clients(client).values(), now
-                    )
-            if known.fingerprint.cluster_id == measurement.cluster_id:
-                measurement.fingerprint = known.fingerprint
+        await self._add_fingerprint(measurement, client, target)
         return measurement
+
+    async def _add_fingerprint(
+        self, measurement: Measurement, client: ClusterClient, target: Target
+    ) -> None:
+        """Add what identifies this etcd to the measurement, if it is known for the measured cluster ID."""
+        known_cluster = target.access.memory.known_cluster
+        if not known_cluster:
+            return
+        if measurement.answered:
+            with suppress(EtcdError):
+                now = self._deps.clock.monotonic()
+                await known_cluster.refresh_kube_system_digest(
+                    client.cluster_id, voter_clients(client).values(), now
+                )
+        if known_cluster.fingerprint.cluster_id == measurement.cluster_id:
+            measurement.fingerprint = known_cluster.fingerprint
 
     async def _measure_once(
         self, client: ClusterClient, target: Target, compaction_gap: float
     ) -> tuple[Survey, Measurement]:
-        """Take one survey. If a member does not answer, have everything read again next time."""
+        """Query the members once. If one does not answer, have everything read again next time."""
         survey, measurement = await self._surveyor.measure(client, target, compaction_gap)
         if survey.members_without_status:
             self.reread_everything()

@@ -1,10 +1,11 @@
-"""Measures the health of one etcd again and again, and keeps the readings that the checks compare.
+"""Measures the health of one etcd again and again, and repeats the costly requests only when they are due.
 
-A *survey* asks all members for their status, and a `Measurement` is the verdict on a survey. A *scrape* is a
-read of the members' /metrics. It costs more, so most surveys reuse the last one.
+Asking the members for their status is cheap, so every measurement does it. Scraping their /metrics and counting
+their keys cost more, so most measurements reuse the last results. But a restart, defragmentation or compaction
+makes the old metrics misleading, and so causes a scrape ahead of time.
 
-`EtcdMonitor` in `etcd_monitor.py` owns the connection, and calls `Surveyor.measure` with it. Both ask
-`ShiftedPeriods` when their periodic work is due.
+`Surveyor.measure` collects the members' raw answers in a `Survey`, runs the health checks on it, and returns
+their results as a `Measurement`. The connection belongs to the caller, `EtcdMonitor`.
 """
 
 from __future__ import annotations
@@ -43,9 +44,13 @@ class ShiftedPeriods:
         self._shift = zlib.crc32(uid.encode()) / 2**32
 
     def is_due(self, last: float, period: float) -> bool:
-        """Return whether a new period has begun since the monotonic time `last`. 0 is always due."""
+        """Return whether a new period has begun since the monotonic time `last`. True if `period` is 0."""
+        if period == 0:
+            return True
         now = self._clock.monotonic()
-        return not period or now - last > (now + self._shift * period) % period
+        seconds_into_period = (now + self._shift * period) % period
+        seconds_since_last = now - last
+        return seconds_since_last > seconds_into_period
 
 
 # Log lines show this name, and it is the monitor's work that they report.
@@ -53,17 +58,14 @@ log = logging.getLogger("etcdmaint.handlers.monitor.etcd_monitor")
 
 HEALTH_READ_TIMEOUT_SECONDS = 2.0
 """The seconds that a health read may take. Its result is reused for half of that time."""
+_FIRST_VOTER_TIMEOUT_SECONDS = HEALTH_READ_TIMEOUT_SECONDS / 8
 
 
 class Surveyor:
-    """Takes the surveys of one etcd, and decides when a new scrape or a count of keys is due.
+    """Measures one etcd, and keeps the earlier readings with which the health checks compare the new ones.
 
-    Both are due every `period` seconds. `timeout` limits each request. Each scrape also updates
-    `compaction_observer`, the observer of how far etcd is compacted.
-
-    A scrape also happens without an earlier survey, after `expire_scrape`, and if a survey shows that the last
-    one is outdated. A survey's `latest_scrape` is its scrape, and `earlier_scrape` an older one to
-    compare that with.
+    A scrape and a count of keys are due every `period` seconds, and `timeout` limits each request. After each
+    scrape, `compaction_observer` is told how far etcd is compacted.
     """
 
     def __init__(
@@ -77,9 +79,9 @@ class Surveyor:
     ) -> None:
         self._clock = clock
         self._periods = periods
-        self._witness = compaction_observer
-        self._period = period
-        self._timeout = timeout
+        self._compaction_observer = compaction_observer
+        self._period_seconds = period
+        self._timeout_seconds = timeout
         self._health_read = _CachedHealthRead(clock)
         self._restore_detector = RestoreDetector()
         # The earlier readings.
@@ -98,7 +100,8 @@ class Surveyor:
 
     def record_compaction(self, revision: int) -> None:
         """Record that history is compacted up to `revision`, which may make the last scrape outdated."""
-        self._compacted_since_scrape |= revision > self._compacted_revision
+        if revision > self._compacted_revision:
+            self._compacted_since_scrape = True
         self._compacted_revision = revision
 
     def forget_readings(self) -> None:
@@ -108,7 +111,7 @@ class Surveyor:
 
     @property
     def observation(self) -> ClusterStatus | None:
-        """What the last survey has seen, with the latest /metrics. Most surveys read none themselves."""
+        """The members' status from the last survey, together with the /metrics from the last scrape."""
         if self._survey is None:
             return None
         return replace(self._survey.observation, metrics=self._survey.latest_scrape.members)
@@ -118,13 +121,16 @@ class Surveyor:
         if not self._restore_detector.is_restored(answers_in(survey.observation)):
             return False
         self.forget_readings()
-        self._witness.forget()
+        self._compaction_observer.forget()
         return True
 
     async def measure(
         self, client: ClusterClient, target: Target, compaction_gap: float
     ) -> tuple[Survey, Measurement]:
-        """Take one survey, and return it with its verdict. `compaction_gap` is as in `Survey`."""
+        """Query the members, and return their answers together with the results of the health checks.
+
+        `compaction_gap` is how many seconds may pass between two compactions at the configured interval, or 0.
+        """
         if isinstance(target.hosts, PodHosts):
             await target.hosts.refresh(client.members)
         now = self._clock.monotonic()
@@ -134,54 +140,75 @@ class Surveyor:
             await self._observe_compaction(client, survey, target.kubernetes_prefix)
         survey = replace(
             survey.with_disks(target),
-            compaction_evidence=self._witness.evidence,
+            compaction_evidence=self._compaction_observer.evidence,
             compaction_gap_seconds=compaction_gap,
         )
-        previous = self._survey
-        self._survey = survey
         # The checks of /metrics need not be computed again for the same scrape and the same members.
         has_same_metrics = (
             not has_new_scrape
-            and previous
-            and previous.observation.members == survey.observation.members
+            and self._survey is not None
+            and self._survey.observation.members == survey.observation.members
         )
+        self._survey = survey
+        return survey, self._run_checks(survey, target, reuse_metrics_checks=has_same_metrics)
+
+    def _run_checks(
+        self, survey: Survey, target: Target, *, reuse_metrics_checks: bool
+    ) -> Measurement:
+        """Run the health checks on a survey, and keep their results for the next one."""
         measurement = measurement_of(
-            survey, reusable_checks=self._checks if has_same_metrics else ()
+            survey, reusable_checks=self._checks if reuse_metrics_checks else ()
         )
         measurement.hosts = hosts_of(target, survey.observation)
         self._checks = measurement.checks
-        return survey, measurement
+        return measurement
 
     async def _take_survey(
         self, client: ClusterClient, target: Target, now: float
     ) -> tuple[Survey, bool]:
-        """Return a new survey, and whether it has a new scrape and not the last one."""
-        scrape_due = self._survey is None or self._periods.is_due(self._scraped_at, self._period)
-        # Members that differ in their keys stop the compactor. So the measurement must show a difference,
-        # and counts the keys every time until the difference is gone.
-        members_differ = bool(self._survey and self._survey.data.differences)
-        count_due = scrape_due and self._periods.is_due(self._keys_counted_at, self._period)
-        count_keys = count_due or members_differ
+        """Query the members. Return the survey, and whether /metrics were scraped for it.
+
+        Whether the last scrape is outdated shows only in the members' new status. In that case the scrape
+        follows as a second step.
+        """
+        is_scrape_due = self._survey is None or self._periods.is_due(
+            self._scraped_at, self._period_seconds
+        )
+        count_keys = self._should_count_keys(is_scrape_due=is_scrape_due)
         if count_keys:
             self._keys_counted_at = now
+        # `take_survey` reuses the scrape of a previous survey, and scrapes anew if it gets none.
+        survey_to_reuse = None if is_scrape_due else self._survey
         survey = await take_survey(
             client,
             self._health_read.error(client, target.kubernetes_prefix),
             now=self._clock.now().timestamp(),
-            timeout=self._timeout,
+            timeout=self._timeout_seconds,
             quota_bytes=target.quota_bytes,
             count_keys=count_keys,
-            previous=None if scrape_due else self._survey,
+            previous=survey_to_reuse,
         )
-        if scrape_due or not self._is_scrape_outdated(survey):
-            return survey, scrape_due
+        if is_scrape_due:
+            return survey, True
+        if not self._is_scrape_outdated(survey):
+            return survey, False
         latest = await scrape(
             client,
             survey.observation.statuses,
             now=self._clock.now().timestamp(),
-            timeout=self._timeout,
+            timeout=self._timeout_seconds,
         )
         return replace(survey, latest_scrape=latest), True
+
+    def _should_count_keys(self, *, is_scrape_due: bool) -> bool:
+        """Return whether to compare the members' key counts. That is usually done with the periodic scrape.
+
+        The compactor stops while the members differ in their keys. So a difference must stay visible, and the
+        keys are counted in every survey until it is gone.
+        """
+        if self._survey and self._survey.data.differences:
+            return True
+        return is_scrape_due and self._periods.is_due(self._keys_counted_at, self._period_seconds)
 
     def _is_scrape_outdated(self, survey: Survey) -> bool:
         """Return whether a restart, defragmentation or compaction has made the last scrape outdated."""
@@ -201,9 +228,9 @@ class Surveyor:
         revisions = {member_id: status.header.revision for member_id, _, status in survey.answers()}
         if not revisions:
             return
-        head = max(revisions.values())
+        head_revision = max(revisions.values())
         if (compacted := compacted_revision_in(survey.latest_scrape.members.values())) is not None:
-            self._witness.record(compacted, head, survey.latest_scrape.at)
+            self._compaction_observer.record(compacted, head_revision, survey.latest_scrape.at)
         elif survey.read_error is None:
             try:
                 voters = voter_clients(client)
@@ -211,9 +238,11 @@ class Surveyor:
                     voters[member_id] for member_id in revisions if member_id in voters
                 ]:
                     key = _health_key(prefix)
-                    await self._witness.poll(answering[0], key, head, survey.latest_scrape.at)
+                    await self._compaction_observer.poll(
+                        answering[0], key, head_revision, survey.latest_scrape.at
+                    )
             except PermissionDenied:
-                self._witness.forget()
+                self._compaction_observer.forget()
             except EtcdError as error:
                 log.debug("cannot see whether etcd is compacted", extra={"error": str(error)})
 
@@ -250,7 +279,7 @@ async def health_read_error(client: ClusterClient, prefix: str) -> EtcdError | N
     with contextlib.suppress(EtcdError):
         first, *others = voter_clients(client).values()
         if others:
-            await first.range(key, timeout=HEALTH_READ_TIMEOUT_SECONDS / 8)
+            await first.range(key, timeout=_FIRST_VOTER_TIMEOUT_SECONDS)
             return None
     try:
         await ask_any_voter(

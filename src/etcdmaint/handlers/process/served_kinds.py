@@ -1,6 +1,6 @@
 """Notices when the CRD of one of the operator's kinds is installed or deleted.
 
-kopf reads the API server's discovery only at its start, because `make_settings` turns off its watch of CRDs.
+kopf reads the API server's discovery only at its start, because the operator turns off its watch of CRDs.
 So kopf must start again to watch a new kind, or to stop asking for a deleted one.
 """
 
@@ -33,11 +33,16 @@ class ServedKinds:
         self._api = api
         self._clock = clock
         self._kinds = kinds
-        self._found: dict[str, bool] = {}
-        """For each plural that kopf has asked for since its start: False if the last answer was 404."""
-        self._discovered: dict[str, bool] = {}
-        """For each path of the discovery that kopf has asked for since its start: whether it has the answer."""
+        # What kopf has done since its latest start.
+        self._requested_plurals: set[str] = set()
+        """The kinds that kopf has tried to list or watch."""
+        self._missing_plurals: set[str] = set()
+        """Those among them for which the last answer was 404."""
+        self._is_discovery_answered: dict[str, bool] = {}
+        """For each discovery path that kopf has asked for: whether it has got its answer."""
+
         self._last_changes: dict[str, bool] = {}
+        """The last result of `_changes`. It outlasts a restart of kopf, to show whether that has helped."""
 
     async def __call__(
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
@@ -46,28 +51,34 @@ class ServedKinds:
         url = request.url
         # Lists and watches have a query. Discovery has none.
         if url.query:
-            self._found.setdefault(url.name, True)
+            self._requested_plurals.add(url.name)
             response = await handler(request)
-            self._found[url.name] = response.status != HTTPStatus.NOT_FOUND
+            if response.status == HTTPStatus.NOT_FOUND:
+                self._missing_plurals.add(url.name)
+            else:
+                self._missing_plurals.discard(url.name)
         else:
-            self._discovered[url.path] = False
+            self._is_discovery_answered[url.path] = False
             response = await handler(request)
-            self._discovered[url.path] = response.ok or response.status == HTTPStatus.NOT_FOUND
+            is_answered = response.ok or response.status == HTTPStatus.NOT_FOUND
+            self._is_discovery_answered[url.path] = is_answered
         return response
 
     async def wait_for_change(self) -> bool:
-        """Wait until kopf must start again. Call this at each start of kopf.
+        """Wait until a CRD is installed or deleted, and return whether that change is a new one.
 
-        Return False if kopf has already been started again for the same change, which has not helped.
+        The caller runs this beside each start of kopf, and restarts kopf when it returns. False means that
+        the last restart was for the same change and has not helped, so the caller backs off first.
         """
-        self._found.clear()
-        self._discovered.clear()
+        self._requested_plurals.clear()
+        self._missing_plurals.clear()
+        self._is_discovery_answered.clear()
         while True:
             await self._clock.sleep(_POLL_SECONDS)
-            # A new start would only repeat a login or a discovery that is slow.
-            if not (self._discovered and all(self._discovered.values())):
+            # A restart would only repeat a login or a discovery that is slow.
+            if not self._has_finished_discovery():
                 continue
-            # The controllers report an API server that fails.
+            # An API server that fails is reported by the controllers.
             with suppress(KubeError):
                 changes = await self._changes()
                 is_new = changes != self._last_changes
@@ -76,18 +87,26 @@ class ServedKinds:
                     log.info("the installed kinds have changed", extra={"installed": changes})
                     return is_new
 
+    def _has_finished_discovery(self) -> bool:
+        answered = self._is_discovery_answered.values()
+        return bool(answered) and all(answered)
+
     async def _changes(self) -> dict[str, bool]:
-        """Return True for each served kind that kopf does not ask for, and False for the opposite."""
-        unwatched = [kind for kind in self._kinds if not self._found.get(kind.plural)]
+        """Return the kinds that were installed (True) or deleted (False) since kopf's discovery."""
+        watched_plurals = self._requested_plurals - self._missing_plurals
+        unwatched = [kind for kind in self._kinds if kind.plural not in watched_plurals]
         versions = {kind.api_version for kind in unwatched}
         served = {version: await self._plurals(version) for version in sorted(versions)}
-        return {
-            kind.kind: kind.plural not in self._found
-            for kind in unwatched
-            if (kind.plural in served[kind.api_version]) != (kind.plural in self._found)
-        }
+        changes: dict[str, bool] = {}
+        for kind in unwatched:
+            is_served = kind.plural in served[kind.api_version]
+            is_requested = kind.plural in self._requested_plurals
+            if is_served != is_requested:
+                changes[kind.kind] = is_served
+        return changes
 
     async def _plurals(self, api_version: str) -> set[str]:
+        """Return the resources that the API server serves in one group and version."""
         try:
             discovery = await self._api.get_json(f"/apis/{api_version}")
         except NotFound:

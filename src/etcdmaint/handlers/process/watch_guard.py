@@ -1,10 +1,13 @@
 """Keeps kopf from resuming a watch after a restore of etcd has taken the cluster back to an earlier revision.
 
-An API server does not refuse a watch from a revision that it has not reached. It waits for that revision, and
-reports no change until then. So `WatchGuard` makes such a watch expire, and kopf lists all objects again.
+kopf lists a kind once, and then watches it. Whenever the watch ends or fails, kopf resumes it from the last
+revision that it has seen. It lists again only if the API server answers "410 Expired". But an API server does
+not refuse a revision that it has not reached. It waits for that revision, and reports no change until then.
+So after a restore, the operator would miss changes without any error.
 
-The guard writes that answer itself, because no request is sure to get it. An API server without a watch cache
-answers even a watch from revision 1, with all history, until etcd is compacted.
+`WatchGuard` therefore answers such a watch with "410 Expired" itself. It has to forge that answer, because no
+request is sure to get it: an API server without a watch cache answers even a watch from revision 1, with all
+history, until etcd is compacted.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from enum import Enum, auto
 from http import HTTPStatus
 
 import aiohttp
@@ -29,6 +33,17 @@ _EMPTY_WATCH = {"resourceVersion": "0", "fieldSelector": "metadata.name=etcdmain
 """An API server accepts this at any revision, and sends no object."""
 
 
+class _WatchState(Enum):
+    """What has happened to the watches of one kind since kopf last listed it."""
+
+    NOT_STARTED = auto()
+    """The revision comes from the list, so the first watch is sent unchecked."""
+    HEALTHY = auto()
+    """The API server has answered every watch. The next is sent unless the server's revision has gone back."""
+    MUST_EXPIRE = auto()
+    """A watch has failed or was expired. All further ones expire too, until kopf has listed again."""
+
+
 class WatchGuard:
     """Inspects each request of kopf's HTTP session, as an aiohttp middleware.
 
@@ -40,50 +55,68 @@ class WatchGuard:
         self._api = api
         self._prefix = URL(server).path.rstrip("/")
         self._on_gap = on_gap
-        self._refused: set[str] = set()
+        self._refused_paths: set[str] = set()
         """The paths whose last request was forbidden, or found no CRD."""
-        self._resumable: dict[str, bool] = {}
-        """For each path that was watched since its last list: whether the API has answered all along."""
+        self._watch_states: dict[str, _WatchState] = {}
+        """By URL path. A path without an entry is NOT_STARTED."""
 
     async def __call__(
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
         """Send the request, and report when access to its kind is lost or comes back."""
-        response = await self._send(request, handler)
         path = request.url.path
+        if request.url.query.get("watch") == "true":
+            response = await self._send_watch(request, handler)
+        else:
+            response = await handler(request)
+            if response.ok:
+                self._note_list(path)
         # Lists and watches have a query. Discovery has none, and expects a 404.
-        is_gone = response.status == HTTPStatus.NOT_FOUND and bool(request.url.query)
-        if (is_gone or response.status == HTTPStatus.FORBIDDEN) != (path in self._refused):
-            # The path has just become refused, or is allowed again.
-            self._refused ^= {path}
-            self._on_gap(path.rpartition("/")[2])
-        if is_gone:
-            # A 404 would end kopf. It retries this error until the CRD is back, or kopf is restarted.
+        is_crd_gone = response.status == HTTPStatus.NOT_FOUND and bool(request.url.query)
+        self._note_access(path, is_refused=is_crd_gone or response.status == HTTPStatus.FORBIDDEN)
+        if is_crd_gone:
+            # A 404 would end kopf, whereas it retries a connection error until the CRD is back.
             response.close()
-            self._resumable[path] = False
+            self._watch_states[path] = _WatchState.MUST_EXPIRE
             raise aiohttp.ClientConnectionError("the CRD of this kind is not installed")
         return response
 
-    async def _send(
-        self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+    def _note_list(self, path: str) -> None:
+        """Report a gap if the path was watched before, because kopf has then listed its kind again."""
+        if path in self._watch_states:
+            del self._watch_states[path]
+            self._report_gap(path)
+
+    def _note_access(self, path: str, *, is_refused: bool) -> None:
+        """Report a gap if the path has just become refused, or is allowed again."""
+        was_refused = path in self._refused_paths
+        if is_refused and not was_refused:
+            self._refused_paths.add(path)
+            self._report_gap(path)
+        elif was_refused and not is_refused:
+            self._refused_paths.remove(path)
+            self._report_gap(path)
+
+    def _report_gap(self, path: str) -> None:
+        plural = path.rpartition("/")[2]
+        self._on_gap(plural)
+
+    async def _send_watch(
+        self, watch: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Send the request. A watch that may have missed events expires at once."""
-        path = request.url.path
-        query = request.url.query
-        if query.get("watch") != "true":
-            response = await handler(request)
-            # This is no watch. If the path was watched before, kopf is listing the kind again.
-            if response.ok and self._resumable.pop(path, None) is not None:
-                self._on_gap(path.rpartition("/")[2])
-            return response
-        resumable = self._resumable.get(path)
-        # If this request fails, the next watch must expire. During an outage etcd may be restored, and then
-        # pass the watch's revision again, which no comparison would show.
-        self._resumable[path] = False
-        if resumable is False or (resumable and await self._is_behind(request)):
-            return await _expire(request, handler)
-        response = await handler(request)
-        self._resumable[path] = response.status < 500
+        """Send the watch, or answer that it has expired if it may miss events."""
+        path = watch.url.path
+        state = self._watch_states.get(path, _WatchState.NOT_STARTED)
+        # Assume a failure until the answer is here. During an outage, etcd may be restored and then pass the
+        # watch's revision again. No comparison would show that, so the watch after any failure must expire.
+        self._watch_states[path] = _WatchState.MUST_EXPIRE
+        if state is _WatchState.MUST_EXPIRE:
+            return await _expire(watch, handler)
+        if state is _WatchState.HEALTHY and await self._is_behind(watch):
+            return await _expire(watch, handler)
+        response = await handler(watch)
+        if response.status < HTTPStatus.INTERNAL_SERVER_ERROR:
+            self._watch_states[path] = _WatchState.HEALTHY
         return response
 
     async def _is_behind(self, watch: aiohttp.ClientRequest) -> bool:
@@ -111,13 +144,15 @@ class WatchGuard:
 async def _expire(
     watch: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
-    """Send an empty watch in place of this one. Pass on its failure, or answer that the watch has expired.
+    """Return a response that says that the watch has expired, provided that the API server accepts watches.
 
-    A list would not do. While only watches fail, kopf must back off, and not list all objects each second.
+    An empty watch is sent to find that out, and its failure is passed on. Otherwise, while lists work and only
+    watches fail, kopf would list all objects each second instead of backing off.
     """
     watch.url = watch.url.update_query(_EMPTY_WATCH)
     response = await handler(watch)
     if response.ok:
+        # Keep the real status and headers, and replace the body with a stream of that one event.
         response.close()
         protocol = BaseProtocol(asyncio.get_running_loop())
         response.content = aiohttp.StreamReader(protocol, limit=len(_EXPIRED))

@@ -1,17 +1,16 @@
-"""Follows the tests that show whether an automatic brake names the right user.
+"""Follows the tests that show whether an automatic brake denies the right user.
 
-Stored objects do not name their user, so the operator guesses who causes a flood of new objects. It then
-watches how the flood behaves under a brake on that user. Each test goes through these states:
+When a flood of new objects fills etcd, the operator sets a brake: an EtcdBrake that denies new objects in a
+scope, such as one user's ConfigMaps. Stored objects do not name their user, so the user is a guess, and a wrong
+guess locks out an innocent client. The first brake on a user therefore lasts only 20 seconds. The user gets a
+brake of full length if the flood stops under that short one, and comes back after it:
 
     RUNNING -> WENT_ON     The flood goes on under the brake. The guess was wrong, and the brake is withdrawn.
     RUNNING -> STOPPED     The flood has stopped under the brake, perhaps by chance.
-    STOPPED -> CAME_BACK   The flood is back after the brake has ended. The user may get a full-length brake.
+    STOPPED -> CAME_BACK   The flood is back after the brake has ended, so the guess was right.
 
-`BrakeTest` computes the state of one test. `BrakingStep` in `braking_step.py` begins, updates and ends the
-tests.
-
-A *brake* (an EtcdBrake) denies new objects in its *scope*: a resource, perhaps narrowed to a namespace or user.
-`watch` is the `FloodWatch`, which counts the bytes that each scope has gained.
+Each `BrakeTest` makes these transitions itself. This file feeds the tests with the measured growth, and decides
+when a test begins and when it is dropped.
 """
 
 from __future__ import annotations
@@ -53,8 +52,10 @@ class BrakeTests:
         }
 
     def begin(self, scope: BrakeScope, flood: Flood, now: float, gained: float) -> None:
-        """Begin to test a user's first brake. `gained` is the scope's baseline, in bytes."""
-        self._by_scope[scope] = BrakeTest(flood, now, gained, is_user_unproven=True)
+        """Begin to test the first brake on a user. `gained` is the scope's growth in bytes so far."""
+        self._by_scope[scope] = BrakeTest(
+            flood, window_began_at=now, gained_bytes_at_start=gained, is_user_unproven=True
+        )
 
     def end(self, scope: BrakeScope) -> BrakeTest | None:
         """Remove the test of a scope, and return it if there was one."""
@@ -73,20 +74,27 @@ class BrakeTests:
         `braked_rates` has the bytes per second of the flood for which each brake was set.
         """
         user_brakes = {b.scope: b for b in brakes.in_force if b.automatic and b.scope.user}
-        for scope in dict.fromkeys([*self._by_scope, *user_brakes]):
+        scopes = dict.fromkeys([*self._by_scope, *user_brakes])
+        for scope in scopes:
+            # Each test is taken out, and put back at the end only if it is still needed.
             test = self.end(scope) or _new_test(scope, watch, braked_rates.get(scope, 0), now)
             if test is None or now > test.window_began_at + _EXPIRY_SECONDS:
                 continue
             brake = user_brakes.get(scope)
-            gained = watch.bytes_gained_in(scope)
-            # Growth counts against a brake only if every API server enforces the brake.
-            enforced = brake and test.has_grown(now, gained) and await brakes.is_enforced(brake)
-            test.update(now, gained, braked=bool(brake), enforced=bool(enforced))
+            gained_bytes = watch.bytes_gained_in(scope)
+            # Growth counts against a brake only if every API server enforces it. Without growth, do not ask.
+            is_enforced = False
+            if brake is not None and test.has_grown(now, gained_bytes):
+                is_enforced = await brakes.is_enforced(brake)
+            test.update(now, gained_bytes, braked=brake is not None, enforced=is_enforced)
+
             if _has_passed_at_full_length(test, brake):
-                # The test is over. The brake has changed the writes, so a flood must be proven anew.
+                # The rate from before the brake no longer holds, so a flood has to be detected anew.
                 watch.forget(scope.resource)
-            elif brake or test.result is not BrakeTestResult.RUNNING:
-                # A result outlasts its brake, because the next decision depends on it.
+                continue
+            # A result is kept after its brake has ended, because the choice of the next brake depends on it.
+            has_result = test.result is not BrakeTestResult.RUNNING
+            if brake is not None or has_result:
                 self._by_scope[scope] = test
 
 
@@ -100,15 +108,16 @@ def _new_test(
     # Judge by the braked flood's rate: a smaller flood at the same time does not show a wrong guess.
     return BrakeTest(
         replace(flood, bytes_per_second=max(flood.bytes_per_second, braked_rate)),
-        now,
-        watch.bytes_gained_in(scope),
+        window_began_at=now,
+        gained_bytes_at_start=watch.bytes_gained_in(scope),
     )
 
 
 def _has_passed_at_full_length(test: BrakeTest, brake: Brake | None) -> bool:
-    """Return whether a user's first brake has the full length, and has stopped the flood.
+    """Return whether the test is over because a user's first brake, one of full length, has stopped the flood.
 
-    The short test brake is skipped if etcd is too full to let the flood come back.
+    If etcd is too full to let the flood come back, the short brake is skipped, and the guessed user gets one of
+    full length at once. There is then no return of the flood to wait for, so STOPPED is the final result.
     """
     is_full_length = brake is not None and not is_test_brake(brake)
     return is_full_length and test.is_user_unproven and test.result is BrakeTestResult.STOPPED

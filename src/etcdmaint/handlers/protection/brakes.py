@@ -1,26 +1,27 @@
-"""Reads, sets, renews and withdraws the automatic brakes for the etcd of one EtcdConnection.
+"""Reads, sets, renews and deletes the EtcdBrakes with which the operator stops a flood of new objects.
 
-A *brake* (an EtcdBrake) denies new objects in its *scope* for a while: a resource, perhaps narrowed to a
-namespace, field manager or user. The chart's admission *policy* enforces brakes, and lists the resources that
-the operator may brake. `status.brakes` has a *record* of each automatic brake, so that all replicas remember,
-also after a restart, which ones a person has lifted.
+A client that keeps creating objects fills etcd. An EtcdBrake makes the API server deny new objects for a while,
+within a scope: a resource, perhaps narrowed to a namespace, field manager or user. The chart's admission policy
+enforces the brakes, and lists the resources that the operator may brake by itself.
 
-`BrakingStep` and `LateBraking` call this to carry out what `protection/brakes/decision.py` has decided.
+A person who deletes a brake must not see it come back, even from another replica or after a restart. So
+`status.brakes` has a record of each automatic brake, in one of three states:
 
-A *flood* is a stream of new objects that is filling etcd. A brake is *lifted* if a person deletes it, and
-*withdrawn* if the operator gives it up. `policy.automatic` has the resources that the operator may brake.
-The operator has to guess which user floods, and checks the guess with a short *test brake*. A *rescue* is quota
-protection's work to free a full etcd.
+    IN_FORCE    The operator has set the brake.
+    LIFTED      A person has deleted it, so its resource is not braked again while this flood lasts.
+    WITHDRAWN   The operator has given it up, because it may have guessed the wrong user.
+
+The callers decide when to brake. This file has the requests: first those that read, then those that look for
+the user behind a flood, and last those that change brakes and records.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
-from itertools import chain
 from typing import Final
 
 from etcdmaint.api.brake import Brake, BrakeScope
@@ -46,40 +47,48 @@ from etcdmaint.protection.brakes.flood import FloodOrigin
 from etcdmaint.protection.brakes.objects import (
     BrakePolicy,
     is_in_force,
-    lift_brake,
     list_brakes,
     read_policy,
     set_after_rescue,
     set_brake,
 )
+from etcdmaint.protection.brakes.objects import lift_brake as delete_brake
 
 log = logging.getLogger(__name__)
 
+# How long to wait for the API server to show that it enforces a brake.
 _CONFIRM_SECONDS: Final = 3.0
+# The status may be written between reading an object from the API server and from etcd, so compare again.
+_COMPARE_ATTEMPTS: Final = 3
+
+
+def _last_per_scope(records: Iterable[BrakeRecord]) -> tuple[BrakeRecord, ...]:
+    return tuple({each.scope: each for each in records}.values())
 
 
 class AutomaticBrakes:
-    """Manages the brakes of one object. Methods raise EtcdmaintError.
+    """Manages the brakes for the etcd of one object. Methods raise EtcdmaintError.
 
-    `read` fills these attributes:
-
-    - `is_installed`: whether the admission policy is stored in this etcd.
-    - `is_own_etcd`: whether this etcd belongs to the cluster that the operator runs in.
-    - `policy` and `brakes`: the admission policy and all EtcdBrakes, if both of those are true.
-    - `records`: the records from the status, and those of this process.
+    The attributes are a cache that `read` fills. No brake may be set or reviewed without a `policy`.
     """
 
     def __init__(self, deps: ControllerDependencies, ref: ObjectRef) -> None:
+        self.is_installed = False
+        """Whether the admission policy is stored in this etcd."""
+        self.is_own_etcd = False
+        """Whether this etcd belongs to the cluster that the operator runs in."""
         self.policy: BrakePolicy | None = None
+        """The admission policy, if both of the above are true."""
         self.brakes: list[Brake] = []
+        """All EtcdBrakes, including those that have ended and those of people."""
         self.records: tuple[BrakeRecord, ...] = ()
-        self.is_installed = self.is_own_etcd = False
+        """The records from the status, and those that this process has not been able to store yet."""
+        self.ruled_out_scopes: list[BrakeScope] = []
+        """The scopes whose user is not guessed again, because the flood went on under that user's brake."""
         self._deps = deps
         self._ref = ref
         self._obj: Json = {}
         self._creators: dict[BrakeScope, CreatorSampler] = {}
-        self.ruled_out_scopes: list[BrakeScope] = []
-        """The scopes whose user is not guessed again: the flood went on under that user's first brake."""
 
     @property
     def in_force(self) -> list[Brake]:
@@ -111,7 +120,7 @@ class AutomaticBrakes:
             policy = await read_policy(api)
             brakes = await list_brakes(api)
         stored = EtcdConnectionStatus.from_object(self._obj).brakes
-        self.records = tuple({each.scope: each for each in (*stored, *self.records)}.values())
+        self.records = _last_per_scope((*stored, *self.records))
         self.policy = policy
         self.brakes = brakes
 
@@ -128,21 +137,20 @@ class AutomaticBrakes:
         key = keyspace.key(
             Location(ref.resource.group, ref.resource.plural, ref.namespace, ref.name)
         )
-        # Try three times, because the status may be written between the two reads.
-        for _ in range(3):
+        for _ in range(_COMPARE_ATTEMPTS):
             self._obj = await read_checking_uid(self._deps.api, ref)
             stored = (await member.range(key, keys_only=True)).kvs
-            if (
-                not stored
-                or str(stored[0].mod_revision) == self._obj["metadata"]["resourceVersion"]
-            ):
-                return bool(stored)
+            if not stored:
+                return False
+            if str(stored[0].mod_revision) == self._obj["metadata"]["resourceVersion"]:
+                return True
         return False
 
     def why_cannot_brake(self, source: FloodOrigin) -> str:
         """Return a sentence on why this flood cannot be braked automatically, or "" if it can.
 
-        "That command" is the `etcdmaint brake` command that the flood's message gives before this sentence.
+        The sentence is appended to the flood's description, which names the objects and suggests an
+        `etcdmaint brake` command. So "them" means those objects, and "that command" the suggested one.
         """
         if self.is_installed and not self.is_own_etcd:
             return "The operator sets no brake, because this is not its own cluster's etcd."
@@ -154,13 +162,12 @@ class AutomaticBrakes:
             return f"No brake applies in namespace {source.namespace}."
         if source.resource not in self.policy.automatic_resources:
             return "The operator sets no brake, because the chart value brake.resources does not list them."
-        for scope in (
-            s for s in self.scopes_in_state(BrakeState.LIFTED) if s.resource == source.resource
-        ):
-            return f"A person has lifted the brake on {scope}, so no other is set in this flood episode."
+        for scope in self.scopes_in_state(BrakeState.LIFTED):
+            if scope.resource == source.resource:
+                return f"A person has lifted the brake on {scope}, so no other is set in this flood episode."
         return ""
 
-    async def _observed(self, scope: BrakeScope, seconds: float) -> CreatorSampler:
+    async def _observe_creators(self, scope: BrakeScope, seconds: float) -> CreatorSampler:
         """Watch the API server's requests for up to `seconds`, and return who creates such objects."""
         creators = self._creators.setdefault(scope, CreatorSampler(scope, self._deps.clock))
         await creators.observe(self._deps.api, seconds)
@@ -175,19 +182,19 @@ class AutomaticBrakes:
         withdrawn, or if the user's requests were seen while `has_stored` found no new object.
         """
         began = self._deps.clock.monotonic()
-        creators = await self._observed(BrakeScope(scope.resource), seconds)
+        creators = await self._observe_creators(BrakeScope(scope.resource), seconds)
         if not await has_stored():
             creators.note_nothing_stored(began)
         ruled_out = (s for s in self.ruled_out_scopes if s.resource == scope.resource)
-        excluded = {each.user for each in ruled_out if each.namespace in ("", scope.namespace)}
-        unlikely = {each.user for each in self.scopes_in_state(BrakeState.WITHDRAWN)}.union(
+        ruled_out_users = {
+            each.user for each in ruled_out if each.namespace in ("", scope.namespace)
+        }
+        unlikely_users = {each.user for each in self.scopes_in_state(BrakeState.WITHDRAWN)}.union(
             creators.users_seen_without_growth
         )
-        # Rank twice: first without the unlikely users, and then with them, which puts them last.
-        rankings = (
-            creators.candidates(scope.namespace, s) for s in (excluded | unlikely, excluded)
-        )
-        return tuple(dict.fromkeys(chain(*rankings)))
+        likely = list(creators.candidates(scope.namespace, ruled_out_users | unlikely_users))
+        likely_or_not = creators.candidates(scope.namespace, ruled_out_users)
+        return tuple(dict.fromkeys([*likely, *likely_or_not]))
 
     async def with_user(self, scope: BrakeScope, seconds: float) -> BrakeScope | None:
         """Return the scope, narrowed to the user who sends nearly all requests if it needs a user.
@@ -197,7 +204,7 @@ class AutomaticBrakes:
         # A wide scope needs a user, or it would also deny clients that do not flood etcd.
         if not scope.lacks_user:
             return scope
-        user = (await self._observed(scope, seconds)).dominant_user
+        user = (await self._observe_creators(scope, seconds)).dominant_user
         return replace(scope, user=user) if user else None
 
     async def is_enforced(self, brake: Brake) -> bool:
@@ -223,15 +230,20 @@ class AutomaticBrakes:
     ) -> str:
         """Create a brake, record it, and check that it is enforced. Post an Event, and return its main text.
 
-        With `is_test`, it is the short test brake on a user.
+        With `is_test`, it lasts only 20 seconds, to show whether a guessed user is behind the flood.
+        `after_rescue` is for a brake that is set right after a full etcd has been made writable again.
         """
         assert self.policy is not None
         api = self._deps.api
         clock = self._deps.clock
         seconds = TEST_BRAKE_SECONDS if is_test else self.policy.automatic_brake_seconds
         brake = braking.automatic_brake(scope, api.server_now(), seconds, after_rescue=after_rescue)
-        brake = replace(brake, reason=TEST_BRAKE_REASON) if is_test else brake
-        await (set_after_rescue(api, brake, clock) if after_rescue else set_brake(api, brake))
+        if is_test:
+            brake = replace(brake, reason=TEST_BRAKE_REASON)
+        if after_rescue:
+            await set_after_rescue(api, brake, clock)
+        else:
+            await set_brake(api, brake)
         record_brake_set(scope, clock.now(), *self._ref.key)
         self.brakes.append(brake)
         try:
@@ -242,7 +254,8 @@ class AutomaticBrakes:
             log.debug("cannot record a brake yet", extra={"error": str(error)})
         confirmed = await is_in_force(api, brake, clock, _CONFIRM_SECONDS)
         remarks = "" if confirmed else " The API server does not enforce it yet."
-        remarks += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}" if is_test else ""
+        if is_test:
+            remarks += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}"
         message = f"EtcdBrake {brake.name} denies new {scope}.{remarks}"
         self._deps.events.post(
             self._ref, EventSeverity.WARNING, "Braked", f"{message} Nothing is deleted."
@@ -252,7 +265,8 @@ class AutomaticBrakes:
     def review(self, *, needed: bool, calm: Collection[str] = ()) -> braking.BrakeReview:
         """Compare the records with the automatic brakes that exist, and return what to store, delete and renew.
 
-        That a person has lifted a brake is forgotten once no brake is `needed`, or its resource is `calm`.
+        `needed` says whether etcd is still full enough to need brakes, and `calm` has the resources that have
+        not flooded for a long time. LIFTED and WITHDRAWN records are dropped if either shows the flood is over.
         """
         assert self.policy is not None
         return braking.review_brakes(
@@ -280,13 +294,18 @@ class AutomaticBrakes:
         self.ruled_out_scopes = [
             s for s in self.ruled_out_scopes if s in self.scopes_in_state(BrakeState.WITHDRAWN)
         ]
-        for scope in (s for s in self.scopes_in_state(BrakeState.LIFTED) if s not in lifted_before):
+        newly_lifted = [
+            s for s in self.scopes_in_state(BrakeState.LIFTED) if s not in lifted_before
+        ]
+        for scope in newly_lifted:
             message = f"The brake on {scope} was lifted. It is not set again in this flood episode."
             self._deps.events.post(self._ref, EventSeverity.NORMAL, "BrakeLifted", message)
+        # Delete only after the records are stored: a missing brake that is IN_FORCE would count as lifted.
         # If the policy lists no resource for automatic brakes, the operator has no right to delete any.
-        for brake in review.delete if self.policy.automatic_resources else ():
-            await lift_brake(self._deps.api, brake.name)
-            self.brakes.remove(brake)
+        if self.policy.automatic_resources:
+            for brake in review.delete:
+                await delete_brake(self._deps.api, brake.name)
+                self.brakes.remove(brake)
         return [brake for brake in review.renew if not is_test_brake(brake)]
 
     async def renew(self, scope: BrakeScope) -> None:
@@ -302,10 +321,11 @@ class AutomaticBrakes:
         )
         await set_brake(api, new)
         self.brakes.remove(old)
-        if await lift_brake(api, old.name):
+        old_still_existed = await delete_brake(api, old.name)
+        if old_still_existed:
             self.brakes.append(new)
         else:
-            await lift_brake(api, new.name)  # a person has lifted the old one just now
+            await delete_brake(api, new.name)  # a person has lifted the old one just now
 
     async def withdraw(self, scope: BrakeScope, why: str) -> None:
         """Record a brake on a user as withdrawn, and post an Event. The user may be the wrong one.
@@ -321,10 +341,11 @@ class AutomaticBrakes:
 
     async def store_records(self, records: tuple[BrakeRecord, ...]) -> None:
         """Keep these records, the last one for each scope, and write them to the status if they differ."""
-        self.records = tuple({each.scope: each for each in records}.values())
-        if self.is_own_etcd and set(self.records) != set(
-            EtcdConnectionStatus.from_object(self._obj).brakes
-        ):
+        self.records = _last_per_scope(records)
+        if not self.is_own_etcd:
+            return
+        stored = EtcdConnectionStatus.from_object(self._obj).brakes
+        if set(self.records) != set(stored):
             wire = [each.to_wire() for each in self.records] or None
             self._obj = await self._deps.api.merge(
                 self._ref, {"status": {"brakes": wire}}, "status"

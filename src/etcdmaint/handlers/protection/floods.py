@@ -1,21 +1,18 @@
-"""Watches each protected etcd for floods, reports them, and has them braked where that is allowed.
+"""Watches each protected etcd for a flood of new objects, reports it, and has it stopped where that is allowed.
 
-A *flood* is a stream of new objects that is filling etcd. Compaction does not help, because they are live data.
-A *brake* (an EtcdBrake) denies such objects for a while. `FloodWatch` finds floods, and `BrakingStep` sets
-brakes.
+A client that keeps creating objects fills etcd with live data, which no compaction frees. This controller
+reports such a flood in Events, metrics and the condition Protected. It may also set a brake: an EtcdBrake that
+makes the API server deny those objects for a while.
 
-This controller uses the connection and the samples of quota protection, but has its own tasks, so that a brake
-never waits for a compaction. Only the leading replica runs it, because counting objects stalls etcd.
+Each `reconcile` first lets a `FloodWatch` look for floods, and then lets a `BrakingStep` manage the brakes.
+Both keep what they learn in the object's `FloodAndBrakeState`, and the rest of this file reports from there.
 
-The operator has to guess which user floods. A *brake test* checks that guess, by whether the flood stops under
-a brake on that user. `tracked.brake_tests` has these tests, and `tracked.is_testing_brake` means that one waits
-for its result, or that its short brake still exists. `tracked.action_message` is a sentence on what is
-done about the fastest flood.
+The controller borrows the connection and the members' sizes from quota protection, but has its own tasks, so
+that a brake never waits for a compaction. Only the leading replica runs it, because counting stalls etcd.
 """
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -48,18 +45,18 @@ from etcdmaint.protection.reasons import NotProtected
 
 # One read of the latest revisions can take 10 MiB of memory.
 _MAX_CONCURRENT_READS: Final = 4
+_MAX_BRAKES_IN_MESSAGE: Final = 5
 
 
 class FloodController(Controller[FloodAndBrakeState]):
     """Watches the protected etcds of all objects of one kind.
 
-    `on_condition_changed` is called with an object's UID when its condition Protected should be
-    written at once.
+    The base class calls `track` for a new object, keeps the result in `_tracked` by UID, and passes it to
+    `reconcile` again and again. Another controller writes the status. It gets an object's UID through
+    `on_condition_changed` when the condition Protected should be written at once.
 
-    The base class calls `track` for a new object, keeps the result (`tracked`, `tracked`) in
-    `_tracked` by UID, and calls `reconcile` repeatedly. Each such call is a *pass*. `flood_watch.floods` has
-    the floods of all resources, and `flood_watch.flood` is the fastest, preferring those that are
-    growing right now.
+    Several resources can flood at once. Each gets Events, but the status and the metrics show only the main
+    flood, `flood_watch.flood`: the fastest, preferring those that are growing right now.
     """
 
     aligns_wakeups = True
@@ -67,7 +64,7 @@ class FloodController(Controller[FloodAndBrakeState]):
     def __init__(self, deps: ControllerDependencies, protection: ProtectionController) -> None:
         super().__init__(deps)
         self._protection = protection
-        # One namespace gets 4 reads at once, and all together the `extra_in_total` ones more.
+        # One namespace gets 4 reads at once and all together 6, so that no tenant can take them all.
         self._tenant_limit = ConcurrencyLimiter(
             _MAX_CONCURRENT_READS, extra_in_total=_MAX_CONCURRENT_READS // 2
         )
@@ -85,32 +82,43 @@ class FloodController(Controller[FloodAndBrakeState]):
         )
 
     def protected_condition(self, uid: str) -> Condition | None:
-        """Return the condition Protected: that of quota protection, changed to report a flood or the brakes."""
-        protected = self._protection.protected_condition(uid)
-        store = self._tracked.get(uid)
-        if protected is None or store is None:
-            return protected
-        if flooded := store.flood_watch.condition:
-            return replace(flooded, message=f"{flooded.message} {store.action_message}".rstrip())
-        denied = " ".join(f"An EtcdBrake denies new {b.scope}." for b in store.brakes.in_force[:5])
-        if denied and protected.status:
-            return Condition(True, "Braked", f"{denied} {protected.message}")
-        # Name the brakes here too. The flood itself can make a sample time out, and the next is minutes away.
-        # An unknown size limits no brake.
-        if denied and protected.reason in ("LiveDataUnknown", NotProtected.SIZE_UNKNOWN):
-            return replace(protected, message=f"{denied} {protected.message}")
-        return protected
+        """Return the condition Protected, or None if quota protection has none for this object.
+
+        A flood replaces quota protection's condition. Without a flood, the brakes in force are added to
+        that condition's message, unless it is False for a reason other than an unknown size.
+        """
+        quota_condition = self._protection.protected_condition(uid)
+        tracked = self._tracked.get(uid)
+        if quota_condition is None or tracked is None:
+            return quota_condition
+        if flood_condition := tracked.flood_watch.condition:
+            return replace(
+                flood_condition,
+                message=f"{flood_condition.message} {tracked.action_message}".rstrip(),
+            )
+        brakes = tracked.brakes.in_force[:_MAX_BRAKES_IN_MESSAGE]
+        if not brakes:
+            return quota_condition
+        denials = " ".join(f"An EtcdBrake denies new {brake.scope}." for brake in brakes)
+        message = f"{denials} {quota_condition.message}"
+        if quota_condition.status:
+            return Condition(True, "Braked", message)
+        # The flood itself can make the measuring of sizes time out, and the next attempt is minutes away.
+        # The brakes work all the same, so name them.
+        if quota_condition.reason in ("LiveDataUnknown", NotProtected.SIZE_UNKNOWN):
+            return replace(quota_condition, message=message)
+        return quota_condition
 
     def flood_source(self, uid: str) -> FloodSource | None:
         """Return the source of the flood that the condition Protected reports, for `status.flood`."""
-        store = self._tracked.get(uid)
+        tracked = self._tracked.get(uid)
         if (
-            store is None
-            or store.flood_watch.flood is None
+            tracked is None
+            or tracked.flood_watch.flood is None
             or self._protection.protected_condition(uid) is None
         ):
             return None
-        source = store.flood_watch.flood.source
+        source = tracked.flood_watch.flood.source
         return FloodSource(
             # For keys that are no Kubernetes objects, `source.resource` is their prefix.
             resource=source.resource if source.is_object else None,
@@ -137,21 +145,7 @@ class FloodController(Controller[FloodAndBrakeState]):
             raise RPCTimeout("etcd took too long to show what fills it") from None
         finally:
             self._report_floods(tracked)
-        # While any brake is on record, the brakes are read every READ_SECONDS (10 s).
-        pause = BRAKE_READ_INTERVAL_SECONDS if tracked.has_brake_records else math.inf
-        pause = min(
-            pause,
-            tracked.flood_watch.seconds_until_next_step,
-            protected.protector.seconds_until_next_sample,
-        )
-        # `reads_fresh_sizes`: automatic brakes are allowed, and 70 % of the quota is in use, so one
-        # may be needed soon.
-        # Then, and during a brake test, passes come every SHORT_SECONDS (2 s).
-        return (
-            min(pause, FAST_PASS_SECONDS)
-            if tracked.flood_watch.reads_fresh_sizes or tracked.is_testing_brake
-            else pause
-        )
+        return _seconds_until_next_pass(tracked, protected)
 
     async def _step(
         self,
@@ -165,58 +159,77 @@ class FloodController(Controller[FloodAndBrakeState]):
         watch = tracked.flood_watch
         # No tenant's etcd may delay the watch on the control plane's.
         trusted = tracked.ref.namespace in (self._deps.clusters.control_plane_namespaces or ())
-        async with (self._control_plane_limit if trusted else self._tenant_limit).slot(
-            tracked.ref.namespace
-        ):
-            await watch.step(
-                cluster,
-                keyspace,
-                protector.sampler.sizes,
-                # A brake test needs the latest writes, to see whether the flood goes on or has come back.
-                at_once=tracked.is_testing_brake or bool(tracked.brake_tests and watch.flood),
+        limiter = self._control_plane_limit if trusted else self._tenant_limit
+        async with limiter.slot(tracked.ref.namespace):
+            # A brake on a guessed user is tested by whether the flood stops, and later comes back. Only the
+            # latest writes show that.
+            needs_latest_writes = tracked.is_testing_brake or bool(
+                tracked.brake_tests and watch.flood
             )
-        is_wanted = partial(self._is_wanted, tracked.ref.uid)
-        report = partial(self._report_floods, tracked)
+            await watch.step(
+                cluster, keyspace, protector.sampler.sizes, at_once=needs_latest_writes
+            )
         await BrakingStep(
-            self._deps, tracked, cluster, keyspace, protector, is_wanted, report
+            deps=self._deps,
+            tracked=tracked,
+            cluster=cluster,
+            keyspace=keyspace,
+            protector=protector,
+            is_wanted=partial(self._is_wanted, tracked.ref.uid),
+            report_floods=partial(self._report_floods, tracked),
         ).run()
 
     def _report_floods(self, tracked: FloodAndBrakeState) -> None:
         """Post an Event for each flood that is due for one, and have a changed condition written."""
         for flood in tracked.take_floods_to_report(self._deps.clock.monotonic()):
-            message = (
-                f"{flood.describe()} "
-                f"{tracked.action_message if flood is tracked.flood_watch.flood else ''}"
-            )
+            # `action_message` says what the operator does about the main flood only.
+            action = tracked.action_message if flood is tracked.flood_watch.flood else ""
+            message = f"{flood.describe()} {action}"
             self._deps.events.post(
                 tracked.ref, EventSeverity.WARNING, FLOOD_REASON, message.rstrip()
             )
         self._notify_if_changed(tracked)
 
     def _notify_if_changed(self, tracked: FloodAndBrakeState) -> None:
-        """Have the status written at once if more than the figures of the condition have changed."""
+        """Have the status written at once if a flood begins or ends, or what is done about it changes.
+
+        The condition's message has figures that change in every pass, so it is left out of the comparison.
+        """
         condition = self.protected_condition(tracked.ref.uid)
-        fingerprint = (
-            f"{condition.reason} {tracked.action_message}"
-            if tracked.flood_watch.flood and condition
-            else ""
-        )
+        fingerprint = ""
+        if tracked.flood_watch.flood and condition:
+            fingerprint = f"{condition.reason} {tracked.action_message}"
         fingerprint += "".join(sorted(str(brake.scope) for brake in tracked.brakes.in_force))
         if tracked.update_fingerprint(fingerprint):
             self.on_condition_changed(tracked.ref.uid)
 
     def show_metrics(self) -> None:
         """Set the gauges of each etcd's fastest flood, and of each brake that is in force."""
-        for store in self:
-            show_flood(store.flood_watch.flood, self._deps.clock.now(), *store.ref.key)
+        for tracked in self:
+            show_flood(tracked.flood_watch.flood, self._deps.clock.now(), *tracked.ref.key)
             # Of several brakes with the same labels, export the one that ends last.
-            by_end = sorted(store.brakes.in_force, key=lambda brake: brake.until)
+            by_end = sorted(tracked.brakes.in_force, key=lambda brake: brake.until)
             latest = {(each.scope, each.automatic): each for each in by_end}
             for (scope, _), brake in latest.items():
                 labels = scope.resource, scope.namespace, scope.user, scope.manager
                 metrics.BRAKE_END.add_series(
-                    brake.until, *store.ref.key, *labels, str(brake.automatic).lower()
+                    brake.until, *tracked.ref.key, *labels, str(brake.automatic).lower()
                 )
+
+
+def _seconds_until_next_pass(tracked: FloodAndBrakeState, protected: ProtectedCluster) -> float:
+    """Return the time until the floods, the members' sizes or the brakes need another look."""
+    pauses = [
+        tracked.flood_watch.seconds_until_next_step,
+        protected.protector.seconds_until_next_sample,
+    ]
+    if tracked.has_brake_records:
+        pauses.append(BRAKE_READ_INTERVAL_SECONDS)
+    # `BrakingStep` sets this flag if automatic brakes are allowed and 70 % of the quota is in use.
+    may_brake_soon = tracked.flood_watch.reads_fresh_sizes
+    if may_brake_soon or tracked.is_testing_brake:
+        pauses.append(FAST_PASS_SECONDS)
+    return min(pauses)
 
 
 class ConnectionFloods(FloodController):

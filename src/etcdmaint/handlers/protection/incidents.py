@@ -1,8 +1,12 @@
-"""Records the incidents of quota protection in the status and in Events, once the API server accepts writes.
+"""Records in the status and in Events that etcd was full or nearly full, once the API server accepts writes.
 
-An *incident* is an entry of `status.incidents`, such as an early compaction or a rescue. The replica that saw
-it writes it, with or without the leader Lease. It changes only that field, by compare-and-swap, and merges its
-entries with those of other replicas. An EtcdCluster gets only the Events. `protectors.py` calls the writer.
+Each such incident has an `action`: a sentence on what the operator did, such as an early compaction. Every new
+action should get exactly one Event. But the API server often fails during an incident, and several replicas may
+see the same one, with or without the leader Lease.
+
+So each replica merges its incidents into `status.incidents` by compare-and-swap, and the replica whose patch
+adds an action posts the Event. A write that fails is repeated at a later call. An EtcdCluster has no such
+field, and gets only the Events.
 """
 
 from __future__ import annotations
@@ -10,7 +14,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from functools import partial, reduce
+from collections.abc import Sequence
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.protection import Incident
@@ -27,7 +31,7 @@ from etcdmaint.protection.incidents import (
 
 log = logging.getLogger(__name__)
 
-_TIMEOUT = 2.0
+_TIMEOUT_SECONDS = 2.0
 """The seconds that a write may take. Quota protection waits meanwhile."""
 _RETRY_SECONDS = 5.0
 _UPDATE_SECONDS = 60.0
@@ -41,65 +45,61 @@ class IncidentWriter:
         self._deps = deps
         self._ref = ref
         self._written: tuple[Incident, ...] = ()
-        self._tried: tuple[Incident, ...] = ()
-        # The new incidents in patches that timed out. If the status has them, this writer still owes their
-        # Events.
-        self._unanswered: list[Incident] = []
+        """The incidents of the last write that succeeded. Their Events have been dealt with."""
+        self._attempted: tuple[Incident, ...] = ()
+        """The incidents of the last write, even if it failed."""
+        self._maybe_added: list[Incident] = []
+        """What our patches that timed out would have added. If the status has it, we still owe the Events."""
         self._next_write_at = -math.inf
 
     async def write(self, incidents: tuple[Incident, ...]) -> None:
-        """Write the incidents if they have changed, and post an Event for each new action.
-
-        What cannot be written now is left for a later call. `incidents_with_new_action(a, b)` returns the
-        incidents of `a` whose action is not in `b`.
-        """
+        """Write the incidents if that is due, and post an Event for each new action."""
         now = self._deps.clock.monotonic()
-        if incidents == self._written or (
-            now < self._next_write_at and not incidents_with_new_action(incidents, self._tried)
-        ):
+        if not self._is_write_due(incidents, now):
             return
-        # `before` and `after` are the incidents on either side of this write. An EtcdCluster has no status for
-        # them, so there the writer's own memory stands in.
-        before = self._written
-        after = incidents
-        self._tried = incidents
+        self._attempted = incidents
+        added: Sequence[Incident] = incidents
         if self._ref.resource is ETCD_CONNECTIONS:
             try:
-                async with asyncio.timeout(_TIMEOUT):
-                    before, after = await self._write_status(incidents)
+                async with asyncio.timeout(_TIMEOUT_SECONDS):
+                    added = await self._merge_into_status(incidents)
             except (KubeError, TimeoutError) as error:
                 log.debug("cannot record an incident yet", extra={"error": str(error)})
                 self._next_write_at = now + _RETRY_SECONDS
                 return
-            # Our own unanswered patches do not count as reported.
-            before = tuple(incidents_with_new_action(before, self._unanswered))
-            self._unanswered = []
-        # Skip what the status already had, and what this writer has reported before.
-        for each in incidents_with_new_action(
-            incidents_with_new_action(after, before), self._written
-        ):
+            self._maybe_added = []
+        unreported = incidents_with_new_action(added, known=self._written)
+        for incident in unreported:
             self._deps.events.post(
-                self._ref, EventSeverity.WARNING, each.type, describe_incident(each)
+                self._ref, EventSeverity.WARNING, incident.type, describe_incident(incident)
             )
         self._written = incidents
         self._next_write_at = now + _UPDATE_SECONDS
 
-    async def _write_status(
-        self, incidents: tuple[Incident, ...]
-    ) -> tuple[tuple[Incident, ...], tuple[Incident, ...]]:
-        """Merge the incidents into the status, and return its incidents from before and after."""
+    def _is_write_due(self, incidents: tuple[Incident, ...], now: float) -> bool:
+        """Return whether to write now. A new action is written at once, and other changes after a pause."""
+        if incidents == self._written:
+            return False
+        has_new_action = bool(incidents_with_new_action(incidents, known=self._attempted))
+        return has_new_action or now >= self._next_write_at
+
+    async def _merge_into_status(self, incidents: tuple[Incident, ...]) -> list[Incident]:
+        """Patch the status, and return the incidents whose action this patch, or one that timed out, added."""
         obj = await read_checking_uid(self._deps.api, self._ref)
-        before = EtcdConnectionStatus.from_object(obj).incidents
-        after = reduce(partial(with_incident, now=self._deps.clock.now()), incidents, before)
-        if after != before:
-            status = {"incidents": [each.to_wire() for each in after]}
+        stored = EtcdConnectionStatus.from_object(obj).incidents
+        now = self._deps.clock.now()
+        merged = stored
+        for incident in incidents:
+            merged = with_incident(merged, incident, now)
+        if merged != stored:
+            status = {"incidents": [each.to_wire() for each in merged]}
             version = obj["metadata"]["resourceVersion"]
             try:
                 await self._deps.api.patch_status(self._ref, status, version)
             except asyncio.CancelledError:
                 # The timeout has passed, but the API server may still apply the patch.
-                self._unanswered += incidents_with_new_action(
-                    incidents_with_new_action(after, before), self._unanswered
-                )
+                in_patch = incidents_with_new_action(merged, known=stored)
+                self._maybe_added += incidents_with_new_action(in_patch, known=self._maybe_added)
                 raise
-        return before, after
+        already_reported = incidents_with_new_action(stored, known=self._maybe_added)
+        return incidents_with_new_action(merged, known=already_reported)

@@ -1,16 +1,13 @@
-"""Chooses the brake that the operator sets at the end of a rescue, if a flood of new objects has filled etcd.
+"""Chooses a brake that keeps a flood of new objects from filling etcd again right after it has been rescued.
 
-A *rescue* frees space in a full etcd. A *brake* (an EtcdBrake) denies new objects of one resource, so that the
-flood does not fill etcd again. It is *late* because no EtcdBrake can be created until etcd accepts writes.
+When etcd is full (NOSPACE), a rescue compacts, defragments and disarms the alarm. If a client that keeps
+creating objects was the cause, it would soon fill etcd again. The remedy is a brake: an EtcdBrake that makes
+the API server deny those objects. It comes late, at the end of the rescue, because no EtcdBrake can be created
+until etcd accepts writes.
 
-Under NOSPACE no growth can be measured, and perhaps no replica leads. So any replica judges by the latest
-revisions and by what is stored, and asks the same `decide` as the leader. `Protector` calls
-`LateBraking.offer`.
-
-A flood's *source* is the resource, namespace and writer of its objects. A brake's *scope* is what it denies.
-`brakes.policy` is the admission policy that enforces brakes, and `policy.automatic_resources` has the resources
-that the operator may brake. The user who floods has to be guessed. The leader can check its guess with
-a short *test brake*, but a rescue cannot.
+Normally the leading replica finds a flood by its growth. Under NOSPACE nothing grows, and perhaps no replica
+leads. So the replica that rescues looks at the latest revisions to see what was being created, and at how much
+of that is stored. It then applies the same rules as the leader, those of `decide`.
 """
 
 from __future__ import annotations
@@ -61,27 +58,26 @@ class _NoLateBrake(EtcdmaintError):
 
 @dataclass(slots=True)
 class _Outage:
-    """Holds what is known of one period of NOSPACE.
-
-    The flood's `source` is kept, because the rescue compacts away the revisions that show it. `scope` is the
-    scope that was chosen for the brake.
-    """
+    """Holds what is known of one period of NOSPACE, across the rescue's attempts."""
 
     began: float
     brakes: AutomaticBrakes
     sampler: ValueSizeSampler
     source: FloodOrigin | None = None
+    """The resource, namespace and writer of the flood. The rescue compacts away the revisions that show it."""
     scope: BrakeScope | None = None
+    """What an earlier attempt has guessed or chosen to brake. It saves searching for the user again."""
     last_logged: str = ""
 
     async def find_source(self, member: MemberClient, keyspace: Keyspace) -> None:
         """Find out from the latest revisions which objects have flooded etcd, unless that is known."""
         if self.source is None:
-            self.source = latest_source((await read_changes(member))[0], keyspace)
+            changes, _revision = await read_changes(member)
+            self.source = latest_source(changes, keyspace)
 
 
 class LateBraking:
-    """Offers the rescues of one object a brake. `offer` implements `protector.FindBrake`."""
+    """Offers the rescues of one object a brake."""
 
     def __init__(self, deps: ControllerDependencies, ref: ObjectRef) -> None:
         self._deps = deps
@@ -109,7 +105,7 @@ class LateBraking:
             async with asyncio.timeout(_ANSWER_SECONDS):
                 await outage.brakes.read(cluster.client(member_id), keyspace)
             async with asyncio.timeout(_SEARCH_SECONDS):
-                return await self._find(outage, cluster, keyspace, sizes)
+                return await self._find_brake(outage, cluster, keyspace, sizes)
         except (EtcdmaintError, TimeoutError) as error:
             if outage.brakes.is_installed:
                 self._log_once(
@@ -121,7 +117,7 @@ class LateBraking:
                         await outage.find_source(cluster.client(member_id), keyspace)
             return None
 
-    async def _find(
+    async def _find_brake(
         self,
         outage: _Outage,
         cluster: ClusterClient,
@@ -136,6 +132,8 @@ class LateBraking:
         member_id, in_use, quota = fullest_member_sizes(sizes)
         if not (brakes.policy and brakes.policy.automatic_resources):
             return None
+        # Learn which brakes a person has deleted, so that none is set again. Only our copy of the records is
+        # updated, because the status cannot be written under NOSPACE.
         brakes.records = brakes.review(needed=True).records
         await outage.find_source(cluster.client(member_id), keyspace)
         if (source := outage.source) is None:
@@ -146,32 +144,21 @@ class LateBraking:
             raise _NoLateBrake("etcd has filled up under the brake of an earlier rescue")
         size = await read_flood_size(cluster, member_id, keyspace, source.scope)
         await outage.sampler.read(cluster, keyspace)
-        # The live data as a range of bytes, from a sample. `live.most` is its upper end.
         live = outage.sampler.live.size.capped_at(in_use)
-        # No growth can be measured, so `decide` gets an infinite rate, and all stored bytes as `added`.
-        flood = Flood(source, math.inf, live.most, quota, size.bytes)
-        facts = BrakeInputs(quota, live, flood=flood, is_growing=True, nospace_armed=True)
-        decision = decide(facts)
-        if decision.action is BrakeAction.FIND_USER and decision.scope:
-            # No test brake can check this guess. So the user must send nearly all requests, and the objects
-            # must be of similar size (`has_even_sizes`).
-            if outage.scope is None and source.has_even_sizes:
-                outage.scope = await brakes.with_user(decision.scope, _FIND_USER_SECONDS)
-            # Skip a user who has had a brake already: it has not stopped the flood.
-            tried_scopes = (
-                *brakes.scopes_in_state(BrakeState.WITHDRAWN),
-                *brakes.scopes_in_state(BrakeState.IN_FORCE),
-            )
-            users = (
-                {outage.scope.user} - {each.user for each in tried_scopes} if outage.scope else ()
-            )
-            decision = decide(replace(facts, users=tuple(users)))
-        if decision.action is not BrakeAction.SET or decision.scope is None:
-            raise _NoLateBrake(decision.reason)
-        outage.scope = decision.scope
+        # The rate cannot be measured any more. So assume the worst, and count all that the source has stored.
+        flood = Flood(
+            source,
+            bytes_per_second=math.inf,
+            live_bytes=live.most,
+            quota=quota,
+            added_bytes=size.bytes,
+        )
+        inputs = BrakeInputs(quota, live, flood=flood, is_growing=True, nospace_armed=True)
+        outage.scope = await _choose_scope(outage, source, inputs)
         await brakes.check_admission(outage.scope)
         metrics = await cluster.metrics(member_id, timeout=_ANSWER_SECONDS)
-        # NOSPACE may be disarmed up to this share of the quota, if the flood is braked at once.
+        # With the flood braked, only the other clients need room. So the rescue may disarm NOSPACE even if
+        # the file still takes up to this share of the quota.
         limit = disarm_limit(size, metrics, quota, self._deps.clock.now().timestamp())
         self._log_once(
             outage,
@@ -183,6 +170,41 @@ class LateBraking:
         if message != outage.last_logged:
             outage.last_logged = message
             log.info(message, extra={"object": str(self._ref)})
+
+
+async def _choose_scope(outage: _Outage, source: FloodOrigin, inputs: BrakeInputs) -> BrakeScope:
+    """Return which objects the brake should deny, or raise _NoLateBrake with the reason for setting none.
+
+    If a brake would be too wide without a user, `decide` asks for one, and is called again with our guess.
+    """
+    decision = decide(inputs)
+    if decision.action is BrakeAction.FIND_USER and decision.scope:
+        users = await _guess_user(outage, source, decision.scope)
+        decision = decide(replace(inputs, users=users))
+    if decision.action is not BrakeAction.SET or decision.scope is None:
+        raise _NoLateBrake(decision.reason)
+    return decision.scope
+
+
+async def _guess_user(outage: _Outage, source: FloodOrigin, scope: BrakeScope) -> tuple[str, ...]:
+    """Return the one user who seems to create the scope's objects, or an empty tuple.
+
+    The leader checks such a guess with a short brake, but a rescue cannot. So the user must send nearly all
+    requests, and the objects must be of similar size, or else most requests need not mean most bytes.
+    """
+    brakes = outage.brakes
+    if outage.scope is None and source.has_even_sizes:
+        outage.scope = await brakes.with_user(scope, _FIND_USER_SECONDS)
+    if outage.scope is None:
+        return ()
+    # Skip a user who has had a brake already, because that brake has not stopped the flood.
+    tried_scopes = (
+        *brakes.scopes_in_state(BrakeState.WITHDRAWN),
+        *brakes.scopes_in_state(BrakeState.IN_FORCE),
+    )
+    if any(each.user == outage.scope.user for each in tried_scopes):
+        return ()
+    return (outage.scope.user,)
 
 
 async def _set_brake(brakes: AutomaticBrakes, scope: BrakeScope) -> BrakeOutcome:

@@ -42,7 +42,7 @@ async def test_the_event_follows_a_patch_that_timed_out(replicas, monkeypatch, a
         await asyncio.Event().wait()
 
     with monkeypatch.context() as slow:
-        slow.setattr(incidents, "_TIMEOUT", 0.05)
+        slow.setattr(incidents, "_TIMEOUT_SECONDS", 0.05)
         slow.setattr(replicas.api, "patch_status", unanswered)
         assert await replicas.write(replicas.one) == []
     assert await replicas.write(replicas.one, replicas.other, replicas.one) == ["NoSpace"]
