@@ -53,7 +53,7 @@ def age_of(name):
 async def fleet(now):
     def leads(it):
         it.etcd.measurement = look(alike=True)
-        it.etcd.compaction._asked_at = 0.0
+        it.etcd.compaction._requested_at = 0.0
         rows = [
             {"name": "m", "memberID": f"{n:016x}", "outcome": "Defragmented"} for n in (1, 2, 3)
         ]

@@ -16,7 +16,7 @@ from etcdmaint.compaction.compactor import Participant
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
-from etcdmaint.handlers.compaction.compactors import compacting_condition
+from etcdmaint.handlers.compaction.conditions import compacting_condition
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
 from etcdmaint.health.consistency import Comparison, compare_members

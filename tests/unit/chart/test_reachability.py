@@ -8,7 +8,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.chart.model import ChartValues
 from etcdmaint.chart.reachability import wait_for_operator
 from etcdmaint.errors import ClusterNotReady, MemberUnreachable
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, LEASES
 from tests.unit.clock import FakeClock

@@ -17,7 +17,7 @@ from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS
 from etcdmaint.kube.targets.clusters import TargetFinder

@@ -15,7 +15,7 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable, NamespaceNotAllowed
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.compaction import compactors as compaction
-from etcdmaint.handlers.compaction.compactors import STALLED
+from etcdmaint.handlers.compaction.conditions import STALLED
 from etcdmaint.handlers.process.kopf_loop import keep_kopf_running
 from etcdmaint.handlers.protection import ended_brakes as _ended_brakes
 from etcdmaint.handlers.runtime.authority import Deferral
@@ -163,7 +163,7 @@ def refused(it):
 
 
 def stalls(it):
-    it.etcd.compaction._asked_at, it.etcd.compaction._told = 0.0, STALLED
+    it.etcd.compaction._requested_at, it.etcd.compaction._warned_reason = 0.0, STALLED
 
 
 async def pauses_compaction(it):

@@ -1,4 +1,4 @@
-"""Computes the status fields that `kubectl get` shows as columns of an EtcdConnection, for `connection.py`.
+"""Computes the status fields that `kubectl get` shows as columns of an EtcdConnection.
 
 A CRD's column can only name one field, so these fields repeat other parts of the status. They are never a
 reason for a write: an older CRD prunes them, and they would then differ at every measurement.

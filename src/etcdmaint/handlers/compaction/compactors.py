@@ -1,12 +1,11 @@
-"""Has an object's etcd compacted for as long as the object asks for it, and computes the condition Compacting.
+"""Has an object's etcd compacted for as long as the object asks for it, and reports if compaction stalls.
 
 An EtcdConnection asks by its spec, and an EtcdCluster by an annotation. Their controllers call
-`CompactionRequest.reconcile`, which joins the etcd's `Compactor` (`compaction/compactor.py`). That runs a
-*round* in each interval: all compactors of the etcd hold an election through a key, and the winner compacts.
+`CompactionRequest.reconcile`, which registers the etcd with a `Compactor`. That is a background task which runs
+a round in each interval: all who compact this etcd compete to write a key in it, and the winner compacts.
 
-The winner *announces* its compaction in that key before it compacts, and may then fail. So `progress` has what
-a compactor knows of the election, and `progress.announcements` what etcd is known to have done.
-`etcd.compaction_observer` observes how far etcd is compacted.
+An etcd that is not compacted grows until it is full. So `reconcile` also returns the condition Compacting, and
+posts a Warning if nothing was compacted for more than two intervals. `conditions.py` has the messages.
 """
 
 from __future__ import annotations
@@ -14,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import Final
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import AwaitedCompaction
@@ -24,39 +22,39 @@ from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
 from etcdmaint.compaction.progress import Progress, longest_gap_seconds
-from etcdmaint.errors import EtcdError, EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
+from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.etcd.types import format_id
+from etcdmaint.handlers.compaction.conditions import (
+    INTERVAL_TOO_SHORT,
+    STALLED,
+    STARTING,
+    compacting_condition,
+    stalled_by_restarts_condition,
+    stalled_condition,
+    too_short_condition,
+)
 from etcdmaint.handlers.compaction.interval import active_interval_seconds
 from etcdmaint.handlers.compaction.restarts import CompactionWait
 from etcdmaint.handlers.monitor.etcd_monitor import EtcdMonitor
 from etcdmaint.handlers.monitor.surveyor import HEALTH_READ_TIMEOUT_SECONDS
 from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
-from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability.observers import remove_round_series
 from etcdmaint.protection.rescue.copies import RoundDiskCheck
-from etcdmaint.quantities import format_duration
-
-STALLED: Final = "CompactionStalled"
-INTERVAL_TOO_SHORT: Final = "IntervalTooShort"
-_STARTING: Final = "Starting"
 
 
 class CompactionRequest:
     """Keeps one object in the compaction election, and reports how compaction goes.
 
-    - `last_reported_reason`: the reason of the object's condition Compacting, as an earlier process
-      has left it.
-    - `is_wanted`: is asked before each round whether the object still asks for it.
-    - `posts_events`: true in the leading replica. That also checks whether other compactors do what they
-      announce.
+    Each `reconcile` leaves the request in one of four states:
 
-    `is_withheld` is true while the object asks for compaction, but is paused or has too short an interval.
-    Otherwise the request is off (`_asked_at` is None), waits for its first connection (`compactor` is None), or
-    has joined. Once joined, it stays so while the connection is lost. The rounds run outside `reconcile`.
+    - Off: the object asks for no compaction.
+    - Withheld (`is_withheld`): it asks, but is paused or has too short an interval.
+    - Connecting: it asks (`_requested_at` is set), but etcd has not been reached yet.
+    - Joined (`compactor` is set too): rounds run in the background. A lost connection does not end this state.
     """
 
     def __init__(
@@ -70,6 +68,12 @@ class CompactionRequest:
         *,
         posts_events: bool = True,
     ) -> None:
+        """Create a request that is off.
+
+        `last_reported_reason` is the reason of the object's stored condition Compacting, so that a restart does
+        not repeat a Warning. `is_wanted` is asked before each round whether the object still asks for it.
+        `posts_events` is for the leading replica, which alone reports, and so alone looks for hidden stalls.
+        """
         self.compactor: Compactor | None = None
         self.is_withheld = False
         self._deps = deps
@@ -79,26 +83,27 @@ class CompactionRequest:
         self._is_wanted = is_wanted
         self._posts_events = posts_events
         self._participant: Participant | None = None
-        self._round_check = RoundDiskCheck(deps.clock, HEALTH_READ_TIMEOUT_SECONDS)
-        self._asked_at: float | None = None
-        """Since when compaction has been asked for, or None if it is not, or is withheld."""
-        self._followed: Progress | None = None
-        """The compactor's progress that `_confirm` has last compared with etcd."""
-        self._wait: CompactionWait | None = None
-        self._told = (
+        self._disk_check = RoundDiskCheck(deps.clock, HEALTH_READ_TIMEOUT_SECONDS)
+        self._requested_at: float | None = None
+        """The monotonic time since which the request is connecting or joined. Otherwise None."""
+        self._verified_progress: Progress | None = None
+        """The compactor's progress that `_verify_announcements` has last compared with etcd."""
+        self._wait_across_restarts: CompactionWait | None = None
+        """How long this process and earlier leaders have waited for a compaction."""
+        self._warned_reason = (
             last_reported_reason if last_reported_reason in (STALLED, INTERVAL_TOO_SHORT) else ""
         )
-        """The reason of the last Warning, until compaction works again."""
+        """The reason of the last Warning Event, or "" once compaction works again."""
 
     @property
     def is_stalled(self) -> bool | None:
-        """Whether nothing was compacted for more than two intervals. None if compaction is off or withheld."""
-        return None if self._asked_at is None else self._told == STALLED
+        """Whether a stall was reported and has not ended. None while the request is off or withheld."""
+        return None if self._requested_at is None else self._warned_reason == STALLED
 
     @property
     def awaited(self) -> AwaitedCompaction | None:
-        """The wait for a compaction that the next leading replica has to continue."""
-        return self._wait.awaited if self._wait else None
+        """Since when a compaction is awaited. The status stores this for the next leading replica."""
+        return self._wait_across_restarts.awaited if self._wait_across_restarts else None
 
     async def reconcile(self, obj: Json, interval: float) -> Condition | None:
         """Have the cluster compacted every `interval` seconds, or with 0 not at all.
@@ -114,18 +119,19 @@ class CompactionRequest:
             return Condition(
                 False, "Paused", f"The annotation {PAUSED_ANNOTATION} stops compaction."
             )
-        if self._asked_at is None:
-            self._asked_at = self._deps.clock.monotonic()
+        if self._requested_at is None:
+            self._requested_at = self._deps.clock.monotonic()
+        # API servers promise their watchers five minutes of history, which a shorter interval would delete.
         is_short = interval < MIN_KUBERNETES_COMPACTION_INTERVAL
         if is_short and await _stores_kubernetes(self._etcd):
             self._withhold()
-            condition = _too_short(interval)
+            condition = too_short_condition(interval)
         else:
             self.is_withheld = False
             self._join(interval)
             if self._posts_events:
-                await self._confirm()
-                await self._continue_wait(obj, interval)
+                await self._verify_announcements()
+                await self._update_wait_across_restarts(obj, interval)
             condition = self._condition(interval)
         if self._posts_events:
             self._post_event(condition)
@@ -148,10 +154,13 @@ class CompactionRequest:
         """Leave the election, and forget the request."""
         if self._participant is not None:
             self._compactors.leave(self._participant)
-        if self._followed is not None:
-            self._followed.announcements.unfollow()
-        self.compactor = self._participant = self._asked_at = self._followed = None
-        self._wait = None
+        if self._verified_progress is not None:
+            self._verified_progress.announcements.unfollow()
+        self.compactor = None
+        self._participant = None
+        self._requested_at = None
+        self._verified_progress = None
+        self._wait_across_restarts = None
         self.is_withheld = False
 
     def _withhold(self) -> None:
@@ -172,76 +181,92 @@ class CompactionRequest:
             self._participant.interval = interval
             self._participant.user = login.user if login else ""
             self._participant.require_room = partial(
-                self._round_check.require_room, etcd.client, etcd.target
+                self._disk_check.require_room, etcd.client, etcd.target
             )
             self.compactor = self._compactors.join(self._participant)
 
-    async def _confirm(self) -> None:
-        """Check whether etcd shows the compactions that others have announced in the election's key."""
+    async def _verify_announcements(self) -> None:
+        """Check whether etcd has carried out the compactions that the winners of the election announce.
+
+        A winner writes its revision into the election's key first, and may then fail to compact, for example
+        for lack of rights. Without this check, the running election would hide that stall.
+        """
         etcd = self._etcd
         compactor = self.compactor
         if compactor is None or etcd.client is None:
             return
         progress = compactor.progress
-        if self._followed is not None and self._followed is not progress:
+        if self._verified_progress is not None and self._verified_progress is not progress:
             etcd.compaction_observer.forget()  # etcd was restored, or is another cluster
-        self._followed = progress
-        # The newest revision of etcd that the compactor knows of.
-        head = max(progress.key_revision, compactor.state.revision)
+        self._verified_progress = progress
+        newest_known_revision = max(progress.key_revision, compactor.state.revision)
         await progress.announcements.confirm(
-            etcd.compaction_observer, etcd.client, progress.interval, head
+            etcd.compaction_observer, etcd.client, progress.interval, newest_known_revision
         )
 
-    async def _continue_wait(self, obj: Json, interval: float) -> None:
-        """Update the wait for a compaction, which outlasts restarts. Report it if an overdue one has ended."""
-        if self._wait is None:
-            self._wait = CompactionWait(obj, interval)
+    async def _update_wait_across_restarts(self, obj: Json, interval: float) -> None:
+        """Update how long a compaction has been awaited, and post an Event if an overdue one has happened."""
+        if self._wait_across_restarts is None:
+            self._wait_across_restarts = CompactionWait(obj, interval)
         if self.compactor is None or self._etcd.client is None:
             return
         # The compactor reads the same key, and reports why that fails.
         with suppress(EtcdError):
-            if await self._wait.update(self.compactor.progress, self._etcd.client):
+            if await self._wait_across_restarts.update(self.compactor.progress, self._etcd.client):
                 self._post_event(Condition(True, "Compacting", "etcd was compacted."))
 
     def _condition(self, interval: float) -> Condition:
-        """Return the condition Compacting: from the compactor, or from the connection's error without one."""
+        """Return the condition Compacting for a request that is connecting or has joined."""
         etcd = self._etcd
-        if self.compactor is not None:
-            connect_error = etcd.error if etcd.client is None else None
-            if self.compactor.progress.stalled and connect_error is not None:
-                return _stalled(interval, connect_error, "")
-            return self._condition_across_restarts(self.compactor)
-        assert etcd.error is not None
-        assert self._asked_at is not None
-        if self._deps.clock.monotonic() - self._asked_at > longest_gap_seconds(interval):
-            return _stalled(interval, etcd.error, "")
-        return Condition(False, etcd.error.reason, str(etcd.error))
+        if self.compactor is None:
+            return self._condition_while_connecting(interval)
+        connect_error = etcd.error if etcd.client is None else None
+        if self.compactor.progress.stalled and connect_error is not None:
+            return stalled_condition(interval, connect_error)
+        condition = compacting_condition(self.compactor.progress, self.compactor.in_use.user)
+        if condition.reason == STARTING:
+            return self._condition_while_starting(self.compactor, condition)
+        return condition
 
-    def _condition_across_restarts(self, compactor: Compactor) -> Condition:
-        """Return the compactor's condition, but count the wait of earlier leaders while it is starting."""
+    def _condition_while_connecting(self, interval: float) -> Condition:
+        """Return the connection's error as the condition. After two intervals, it becomes a stall."""
+        error = self._etcd.error
+        assert error is not None
+        assert self._requested_at is not None
+        if self._deps.clock.monotonic() - self._requested_at > longest_gap_seconds(interval):
+            return stalled_condition(interval, error)
+        return Condition(False, error.reason, str(error))
+
+    def _condition_while_starting(self, compactor: Compactor, starting: Condition) -> Condition:
+        """Return the condition `starting`, or a stall if earlier leaders have already waited too long.
+
+        A process first compacts after a whole interval. If the operator restarts more often than that, nothing
+        is ever compacted, yet no process sees a stall by its own clock. So their waits are added up.
+        """
         progress = compactor.progress
-        condition = compacting_condition(progress, compactor.in_use.user)
-        wait = self._wait
-        # `wait.awaited` says since when a compaction is awaited. The status keeps that across restarts.
-        if condition.reason != _STARTING or wait is None or wait.awaited is None:
-            return condition
+        wait = self._wait_across_restarts
+        if wait is None or wait.awaited is None:
+            return starting
         since = format_time(wait.awaited.since)
         if not wait.is_overdue:
             # The changed message causes a status write at once, which also stores the wait.
-            return Condition(None, _STARTING, f"{condition.message} They count from {since}.")
+            return Condition(None, STARTING, f"{starting.message} They count from {since}.")
         if progress.error is not None:
-            return _stalled(progress.interval, progress.error, compactor.in_use.user)
-        return _stalled_by_restarts(progress.interval, since)
+            return stalled_condition(progress.interval, progress.error, compactor.in_use.user)
+        return stalled_by_restarts_condition(progress.interval, since)
 
     def _post_event(self, condition: Condition) -> None:
         """Post one Event when compaction stops, and one when it works again."""
-        if condition.reason in (STALLED, INTERVAL_TOO_SHORT) and condition.reason != self._told:
-            self._told = condition.reason
+        if (
+            condition.reason in (STALLED, INTERVAL_TOO_SHORT)
+            and condition.reason != self._warned_reason
+        ):
+            self._warned_reason = condition.reason
             self._deps.events.post(
                 self._ref, EventSeverity.WARNING, condition.reason, condition.message
             )
-        elif condition.status and self._told:
-            self._told = ""
+        elif condition.status and self._warned_reason:
+            self._warned_reason = ""
             self._deps.events.post(
                 self._ref, EventSeverity.NORMAL, "CompactionResumed", condition.message
             )
@@ -253,12 +278,13 @@ def show_compactors(compactors: Iterable[Compactor]) -> None:
         labels = (format_id(compactor.cluster_id), *compactor.owner)
         progress = compactor.progress
         metrics.COMPACTION_CLOCK.add_series(progress.key_version or None, *labels)
-        outcome = progress.announcements
-        # A standby does not check the rounds that others win, so its own figures may be long outdated. Export
-        # them only if this replica checks (`is_followed`), or no announcement is `pending`.
-        if outcome.is_followed or not outcome.pending:
-            metrics.COMPACTION_REVISION.add_series(outcome.revision or None, *labels)
-            metrics.COMPACTION_LAST_SUCCESS.add_series(outcome.at, *labels)
+        announcements = progress.announcements
+        # Only the leader verifies the compactions that others announce. A standby with unverified announcements
+        # may have long outdated figures, so it does not export them.
+        verifies_announcements = announcements.is_followed
+        if verifies_announcements or not announcements.pending:
+            metrics.COMPACTION_REVISION.add_series(announcements.revision or None, *labels)
+            metrics.COMPACTION_LAST_SUCCESS.add_series(announcements.at, *labels)
 
 
 async def _stores_kubernetes(etcd: EtcdMonitor) -> bool:
@@ -271,83 +297,3 @@ async def _stores_kubernetes(etcd: EtcdMonitor) -> bool:
     except PermissionDenied:
         return False  # only root may compact, and root may read everything
     return bool(result.kvs)
-
-
-def compacting_condition(progress: Progress, user: str) -> Condition:
-    """Return the condition Compacting for a compactor's progress. `user` is its etcd user, or ""."""
-    every = format_duration(progress.interval)
-    # Others announce compactions, but etcd has shown none of them for two intervals.
-    if progress.announcements.is_broken and progress.error is None:
-        return _only_announced(progress.interval)
-    if progress.stalled:
-        return _stalled(progress.interval, progress.error, user)
-    if isinstance(progress.error, PermissionDenied | MembersDiffer | NoDiskSpace):
-        return Condition(False, progress.error.reason, _explain(progress.error, user))
-    if progress.nospace:
-        return Condition(
-            True,
-            SpaceExceeded.reason,
-            "The NOSPACE alarm is armed, and etcd refuses the election. This operator compacts without "
-            "it, to the revision of one interval ago.",
-        )
-    if (error := progress.announcements.error) is not None:
-        why = f"etcd does not tell whether the winner of the election compacts: {error}"
-        return Condition(None, error.reason, why)
-    # No compaction has been confirmed since the start, or since the last stall.
-    if not progress.announcements.is_current:
-        return Condition(
-            None, _STARTING, f"The first compaction takes up to two intervals of {every}."
-        )
-    takes_part = f"This operator takes part in compaction every {every}."
-    if progress.won_last is None:
-        return Condition(True, "Compacting", f"{takes_part} No compactor has written the key yet.")
-    if progress.won_last:
-        return Condition(True, "WonLast", f"{takes_part} It won the last interval.")
-    return Condition(
-        True, "OtherWonLast", f"{takes_part} Another compactor or replica won the last interval."
-    )
-
-
-def _stalled(interval: float, error: EtcdmaintError | None, user: str) -> Condition:
-    why = f": {error.reason}: {_explain(error, user)}" if error is not None else ""
-    every = format_duration(interval)
-    return Condition(False, STALLED, f"Nothing was compacted for two intervals of {every}{why}")
-
-
-def _stalled_by_restarts(interval: float, since: str) -> Condition:
-    return Condition(
-        False,
-        STALLED,
-        f"No compaction was seen since {since}. The operator has restarted meanwhile, and each restart "
-        f"begins the interval of {format_duration(interval)} again. Stop the restarts, or set a shorter "
-        "interval in spec.compaction.",
-    )
-
-
-def _only_announced(interval: float) -> Condition:
-    return Condition(
-        False,
-        STALLED,
-        f"Nothing was compacted for two intervals of {format_duration(interval)}: OnlyAnnounced: Another "
-        "client wins the election, but etcd does not show its compactions. Its etcd user may lack the role "
-        "root, or a mirror may copy the key compact_rev_key.",
-    )
-
-
-def _explain(error: EtcdmaintError, user: str) -> str:
-    if not isinstance(error, PermissionDenied):
-        return str(error)
-    who = f"The etcd user {user}" if user else "This client"
-    return (
-        f"{who} lacks a right: it needs the role root, or else read and write on the key compact_rev_key "
-        f"and the right to compact: {error}"
-    )
-
-
-def _too_short(interval: float) -> Condition:
-    return Condition(
-        False,
-        INTERVAL_TOO_SHORT,
-        f"Not compacted every {format_duration(interval)}: Kubernetes objects are stored here, and API "
-        "servers promise their watchers 5m of history. Set an interval of at least 5m.",
-    )

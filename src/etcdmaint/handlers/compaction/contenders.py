@@ -1,19 +1,15 @@
-"""Takes part in the compaction election from every replica, with or without the leader Lease.
+"""Keeps each replica of the operator compacting etcd, whether or not that replica holds the leader Lease.
 
-Compactors elect one of them through a key in etcd, once in each interval. That election and its compaction are
-a *round*. These controllers write neither a status nor an Event.
+An etcd that is not compacted grows until it is full, so compaction should not pause when the Lease changes
+hands. It needs no Lease: as Kubernetes' API servers do, all who compact an etcd compete once per interval to
+write a key in it, and only the winner compacts.
 
-For each EtcdConnection or EtcdCluster:
+So every replica runs the controllers of this file. For each EtcdConnection or EtcdCluster that asks for
+compaction, they keep a connection open and register it with the process's `Compactors`, whose background tasks
+hold those elections. They write no status and post no Event.
 
-1. A controller keeps a `Contender`: the object, a connection to its etcd, and a `CompactionRequest`.
-2. While the object asks for compaction, that request hands a `Participant` to the process's `Compactors`. The
-   participant has the connection and the interval.
-3. All participants of one object share a `Compactor`, which runs the rounds.
-
-In the leading replica, the controllers of `cluster_object.py` add a second participant, and report from the
-shared compactor. They have their own connection, which the compactor can use if the other one fails or is
-denied. This module's participant outlasts a change of the Lease, so that such a change does not move a round.
-Two participants still give one round in an interval. But each of them reads the object before that round.
+The reporting is left to the leader's controllers in `handlers/clusters/`, which register the same object with a
+connection of their own. Both registrations share one task, so there is still one election per interval.
 """
 
 from __future__ import annotations
@@ -34,12 +30,9 @@ from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 
 
 class ContenderController(CompactingController[Contender]):
-    """Has the clusters of all objects of one kind compacted.
+    """Keeps all objects of one kind in the compaction election of their etcds.
 
-    The base class calls `track` for a new object, and then `reconcile`, again after the seconds that it
-    returns. Its `may_compact` is asked before each round. While the process lacks CPU time, it delays a
-    reconcile for which `cluster_if_delayable` returns a cluster, in favour of a *rescue*: the work to
-    free a full etcd.
+    The base class calls `track` once for each new object, and then `reconcile` in a loop.
     """
 
     def __init__(
@@ -48,38 +41,52 @@ class ContenderController(CompactingController[Contender]):
         super().__init__(deps)
         self._compactors = compactors
         self._intervals = intervals
-        # The base class logs a missing kind only if this was True. The leader's controller logs that already.
+        # The base class logs a missing CRD when this flag turns from True to False. Starting with False avoids
+        # a second such line, because the leader's controller logs it already.
         self._installed = False
 
     def track(self, ref: ObjectRef, obj: Json) -> Contender:
-        """Return the state for a new object, without connecting yet."""
+        """Return the state for a new object: an unopened connection, and an unstarted compaction request."""
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
-        is_wanted = partial(self.may_compact, ref.uid)
-        # "" means that no reason of the condition Compacting is taken over from an earlier process.
         request = CompactionRequest(
-            self._deps, self._compactors, ref, etcd, "", is_wanted, posts_events=False
+            self._deps,
+            self._compactors,
+            ref,
+            etcd,
+            last_reported_reason="",  # only needed to avoid repeating an Event
+            is_wanted=partial(self.may_compact, ref.uid),  # asked again before each election
+            posts_events=False,
         )
         return Contender(ref, obj, etcd=etcd, compaction=request)
 
     def cluster_if_delayable(self, tracked: Contender) -> ClusterKey | None:
-        """Return the cluster while it is not connected. Only the attempt to connect may wait for a rescue."""
-        return tracked.ref.key if tracked.etcd.client is None else None
+        """Return the object's cluster if its next reconcile may be delayed, or None if it must run on time.
+
+        The base class delays routine work while the process needs its CPU time to free a full etcd. Here, only
+        an attempt to connect counts as such work.
+        """
+        is_connected = tracked.etcd.client is not None
+        return None if is_connected else tracked.ref.key
 
     async def reconcile(self, tracked: Contender) -> float | None:
-        """Stay connected and in the election, for as long as the object asks for compaction."""
-        if not (interval := active_interval_seconds(self.resource, tracked.obj)):
+        """Stay connected and in the election, for as long as the object asks for compaction.
+
+        Return the seconds until the next call, or None to wait until the object changes.
+        """
+        interval = active_interval_seconds(self.resource, tracked.obj)
+        if not interval:
             tracked.compaction.stop()
             await tracked.etcd.close()
             return None
         compactor = tracked.compaction.compactor
-        # The last round has failed. `reread_everything` has the object, its Secrets and the member
-        # list read again.
-        if compactor is not None and compactor.progress.error is not None:
+        last_attempt_failed = compactor is not None and compactor.progress.error is not None
+        if last_attempt_failed:
+            # The credentials or the members may have changed, so have `open` read them again.
             tracked.etcd.reread_everything()
         await tracked.etcd.open(tracked.generation)
         try:
             await tracked.compaction.reconcile(tracked.obj, interval)
-        except EtcdError:  # the leader reports it
+        except EtcdError:  # The leader's controller reports such errors.
             tracked.etcd.reread_everything()
         return self._intervals.interval if tracked.etcd.client else self._intervals.retry
 

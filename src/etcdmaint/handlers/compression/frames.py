@@ -1,19 +1,19 @@
-"""Watches the values that gateways have compressed (*frames*), for as long as an etcd has any.
+"""Warns about compressed values that remain in an etcd after their compression was turned off.
 
-A gateway is a proxy in front of etcd that compresses values. Frames outlast their
-StorageCompressionConfiguration and the operator's process. So this controller goes by *markers*, keys in etcd
-that name the resources that may have frames. It reports on the EtcdConnection, in Events and metrics.
-The gateways' policy outlasts its object too. This controller then goes on probing the API servers for it.
+API servers before Kubernetes 1.38 cannot compress, so gateways do it for them: proxies in front of etcd. The
+compressed values, called frames, stay in etcd when a resource is no longer compressed, even if its
+StorageCompressionConfiguration is deleted. That has two dangers. etcd grows as those values are rewritten
+uncompressed, and an old API server that bypasses the gateways cannot read the remaining ones.
 
-A resource is *stopped* if it has a marker, but the gateways' policy no longer compresses it. Then etcd grows,
-and API servers before 1.38 still need a gateway to read it. This controller also exports what gateways report
-in etcd, because their own metrics are served on loopback only.
+So this controller watches EtcdConnections, and goes by keys in etcd itself: the gateways' policy, a record
+from each running gateway, and a marker for each resource that may have frames. On each reconcile it
 
-Each running gateway has a *record* in etcd. `keys.stored` is the gateways' policy there, and
-`keys.marked_resources` the resources with markers. A resource's *routes* say which API servers read it through
-a gateway, and which read it `bypassing_addresses`. Their `unverified_reason` says what that check cannot rule
-out: an API server that was not asked, or flags that kubeadm would drop. A resource is not `is_resource_served`
-if the API server lacks it, as after its CRD was deleted.
+1. maintains the gateways' policy if no configuration controls it any more (an orphan policy),
+2. counts the frames from time to time, and removes the markers of resources that have none left,
+3. checks whether all API servers can read the frames, and whether etcd has room for them uncompressed.
+
+It reports in Events and metrics. It also exports the damaged values that gateways have noted in their records,
+because a gateway serves its own metrics on loopback only.
 """
 
 from __future__ import annotations
@@ -75,36 +75,31 @@ _CHECKS_PER_COUNT: Final = 6
 
 @dataclass(slots=True, eq=False)
 class FrameState(TrackedObject):
-    """Holds what is known of the frames in one EtcdConnection's etcd.
-
-    - `has_had_gateways`: whether gateways are or were configured for this etcd.
-    - `keys`: the gateways' policy, records and markers in etcd. None while this etcd is not watched.
-    - `orphan_policy_publisher`: maintains the gateways' policy while no configuration controls it.
-    - `counted_resources`: the resources that were stopped at the last count of frames.
-      None before the first count.
-    - `next_count_at`: the monotonic time of the next count.
-    - `uncompressed_growth_bytes`: by how many bytes etcd's file would grow if the counted frames were stored
-      uncompressed.
-    - `conditions`: the last findings. They go into Events and metrics, and into no status.
-    """
+    """What is known of the frames in one EtcdConnection's etcd."""
 
     has_had_gateways: bool = False
+    """Whether gateways are or were configured for this etcd."""
     keys: GatewayKeys | None = None
+    """The gateways' policy, records and markers in etcd. None while this etcd is not watched."""
     route_checker: RouteChecker | None = None
     orphan_policy_publisher: GatewayPublisher | None = None
-    counted_resources: list[str] | None = None
+    has_checked_markers: bool = False
+    """Whether this process has brought the markers up to date at least once."""
+    stopped_with_frames: list[str] = field(default_factory=list)
+    """The resources that are no longer compressed, but had frames at the last count."""
     next_count_at: float = 0.0
+    """The monotonic time at which that count becomes too old."""
     uncompressed_growth_bytes: int = 0
+    """By how much etcd's file would grow if the counted frames were stored uncompressed."""
     conditions: dict[str, Condition] = field(default_factory=dict)
+    """The last findings. They go into Events and metrics, and into no status."""
 
 
 class FrameController(Controller[FrameState]):
     """Checks each EtcdConnection that has spec.kubernetesStorage, or whose etcd has had gateways.
 
-    The base class calls `track` for a new EtcdConnection, and then `reconcile`: again after the seconds that it
-    returns, or on `reconcile_requested.set()`. Iterating over a controller yields the states of its objects. So
-    `_configurations` yields the StorageCompressionConfigurations, which are all known once it is
-    `has_listed_all`.
+    The base class calls `track` for a new EtcdConnection, and then `reconcile` in a loop. Iterating over a
+    controller yields its objects' states, so `_configurations` yields the StorageCompressionConfigurations.
     """
 
     resource = ETCD_CONNECTIONS
@@ -135,9 +130,8 @@ class FrameController(Controller[FrameState]):
 
     async def reconcile(self, tracked: FrameState) -> float | None:
         """Check the etcd (`_examine`), and post a Warning for each new problem."""
-        if tracked.is_being_deleted or not (
-            tracked.has_had_gateways or "kubernetesStorage" in nested_mapping(tracked.obj, "spec")
-        ):
+        stores_kubernetes = "kubernetesStorage" in nested_mapping(tracked.obj, "spec")
+        if tracked.is_being_deleted or not (tracked.has_had_gateways or stores_kubernetes):
             return None
         ref = ClusterRef(kind=ClusterKind.ETCD_CONNECTION, name=tracked.ref.name)
         try:
@@ -161,17 +155,13 @@ class FrameController(Controller[FrameState]):
                     tracked.ref, EventSeverity.WARNING, condition.reason, condition.message
                 )
         tracked.conditions = conditions
-        # `interval` is the short period (30 s by default), and `route_check` the long one between
-        # checks of routes.
+        # By default, every 30 seconds with gateways, and every 10 minutes to see whether any have appeared.
         return self._intervals.interval if tracked.has_had_gateways else self._intervals.route_check
 
     async def _examine(
         self, state: FrameState, cluster: ClusterClient, target: Target
     ) -> dict[str, Condition]:
-        """Read the gateways' keys, update the markers, and return the conditions.
-
-        They are about the stopped resources, and about those of a policy that no configuration controls.
-        """
+        """Read the gateways' keys, maintain their policy and the markers, and return the conditions by type."""
         prefix = target.kubernetes_prefix
         timeout = self._intervals.rpc_timeout
         keys = await read_keys(cluster, prefix)
@@ -184,35 +174,37 @@ class FrameController(Controller[FrameState]):
             state.keys = None
             return {}
         state.keys = keys
-        kept: Sequence[str] = ()
-        if keys.stored and await self._object_is_gone():
-            await self._keep_policy(state, cluster, keys)
+        orphaned: Sequence[str] = ()  # the resources of an orphan policy
+        if keys.stored and await self._is_policy_orphaned():
+            await self._maintain_orphan_policy(state, cluster, keys)
             keys = await read_keys(cluster, prefix)
-            kept = keys.policy.compressed_or_paused
+            orphaned = keys.policy.compressed_or_paused
         else:
             state.orphan_policy_publisher = None
-        state.keys = keys = await self._update_markers(state, cluster, keys)
+        keys = await self._update_markers(state, cluster, keys)
+        state.keys = keys
         conditions = {}
-        if kept:
+        if orphaned:
             message = (
-                f"no StorageCompressionConfiguration asks gateways to compress {format_list(kept)}. Their "
+                f"no StorageCompressionConfiguration asks gateways to compress {format_list(orphaned)}. Their "
                 "policy stays, because etcd could fill without it: run `etcdmaint gateway status`"
             )
             conditions["Configured"] = Condition(False, "ConfigurationMissing", message)
-        if stopped := keys.stopped:
+        stopped = keys.stopped  # the resources that have a marker, but are no longer compressed
+        if stopped:
             message = (
                 f"{format_list(stopped)} still have compressed values, and are now written uncompressed, so "
                 "etcd grows: run `etcdmaint gateway status`"
             )
             conditions["Compressing"] = Condition(False, "CompressionStopped", message)
-        conditions |= await self._readable(state, cluster, keys, kept)
+        conditions |= await self._readable(state, cluster, keys, orphaned)
         if stopped:
             conditions["Reversible"] = await _reversible(
                 cluster, target, state.uncompressed_growth_bytes
             )
         return conditions
 
-    async def _keep_policy(
+    async def _maintain_orphan_policy(
         self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys
     ) -> None:
         """Maintain a policy that no configuration controls, or remove it if API servers have taken over."""
@@ -223,7 +215,8 @@ class FrameController(Controller[FrameState]):
             state.orphan_policy_publisher = GatewayPublisher(
                 self._deps.api, self._deps.clock, keys.prefix, self._intervals.route_check
             )
-        is_in_use = keys.records and keys.policy.compress
+        has_running_gateway = bool(keys.records)
+        is_in_use = has_running_gateway and bool(keys.policy.compress)
         is_obsolete = not is_in_use and await self._api_servers_compress()
         self._deps.leadership.assert_held()
         if is_obsolete:
@@ -237,7 +230,7 @@ class FrameController(Controller[FrameState]):
             return False
         return bool((await read_api_servers(self._deps.api)).loaded_policy_hashes)
 
-    async def _object_is_gone(self) -> bool:
+    async def _is_policy_orphaned(self) -> bool:
         """Return whether it is certain that no configuration asks for a gateway policy.
 
         One may have been deleted while no operator ran. An operator for single namespaces can never be certain.
@@ -255,47 +248,56 @@ class FrameController(Controller[FrameState]):
     async def _update_markers(
         self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys
     ) -> GatewayKeys:
-        """Count frames if that is due, set and remove markers to match, and return the updated keys."""
+        """Count frames if that is due, set and remove markers to match, and return the updated keys.
+
+        A count scans etcd, so it is made only once after the start, and later only for as long as a resource
+        has a marker but is no longer compressed (`keys.stopped`).
+        """
         stopped = keys.stopped
+        is_first_check = not state.has_checked_markers
+        if not stopped and not is_first_check:
+            state.stopped_with_frames = []
+            return keys
         now = self._deps.clock.monotonic()
-        with_frames: Sequence[str] = ()
-        if (
-            not keys.records
-            and (stopped or state.counted_resources is None)
-            and await self._api_servers_read_frames()
-        ):
-            # No gateway runs, and no API server needs one. Remove the markers without a count.
-            state.counted_resources = []
-        # Count once at the start. Count again if other resources are stopped now, or the last count is old.
-        elif state.counted_resources is None or (
-            stopped and (stopped != state.counted_resources or now >= state.next_count_at)
-        ):
-            count = FrameCount(Keyspace(keys.prefix.encode()))
+        has_running_gateway = bool(keys.records)
+        with_frames: Sequence[str]
+        if not has_running_gateway and await self._api_servers_read_frames():
+            # Frames endanger no API server any more, so the markers are removed without a count.
+            with_frames = ()
+            state.has_checked_markers = True
+            state.stopped_with_frames = []
+        elif is_first_check or stopped != state.stopped_with_frames or now >= state.next_count_at:
             # Earlier releases wrote no markers, so the first count is of everything.
-            prefixes = (
-                [count.keyspace.root]
-                if state.counted_resources is None
-                else map(keys.prefix_of, keys.resources)
-            )
-            progress = ScanProgress(merge_ranges([(each, prefix_end(each)) for each in prefixes]))
-            timeout = 2 * self._intervals.rpc_timeout
-            await background_scanner(
-                self._deps, cluster, DEFAULT_AUDIT_BYTES_PER_SECOND, timeout
-            ).feed(progress, count.add)
+            count = await self._count_frames(cluster, keys, of_all_resources=is_first_check)
             with_frames = list(count.resources)
             state.uncompressed_growth_bytes = count.file_growth
             state.next_count_at = now + _CHECKS_PER_COUNT * self._intervals.route_check
         else:
-            state.counted_resources = stopped
-            return keys
+            return keys  # The last count is recent, and is about the same resources.
         self._deps.leadership.assert_held()
         await mark(cluster, keys, with_frames)
         for name in set(stopped).difference(with_frames):
             await unmark(cluster, keys, name)
         keys = await read_keys(cluster, keys.prefix)
-        # Remember only those found with frames. So any other that is still stopped causes a new count.
-        state.counted_resources = [name for name in keys.stopped if name in with_frames]
+        state.has_checked_markers = True
+        # A stopped resource in which no frame was found is left out, so that it causes a new count.
+        state.stopped_with_frames = [name for name in keys.stopped if name in with_frames]
         return keys
+
+    async def _count_frames(
+        self, cluster: ClusterClient, keys: GatewayKeys, *, of_all_resources: bool
+    ) -> FrameCount:
+        """Scan etcd for frames: in all resources, or only in those that are marked or being compressed."""
+        count = FrameCount(Keyspace(keys.prefix.encode()))
+        if of_all_resources:
+            prefixes = [count.keyspace.root]
+        else:
+            prefixes = [keys.prefix_of(name) for name in keys.resources]
+        progress = ScanProgress(merge_ranges([(each, prefix_end(each)) for each in prefixes]))
+        timeout = 2 * self._intervals.rpc_timeout
+        scanner = background_scanner(self._deps, cluster, DEFAULT_AUDIT_BYTES_PER_SECOND, timeout)
+        await scanner.feed(progress, count.add)
+        return count
 
     async def _api_servers_read_frames(self) -> bool:
         """Return whether all API servers run Kubernetes 1.38 or later, and so need no gateway."""
@@ -305,14 +307,13 @@ class FrameController(Controller[FrameState]):
         return not fleet.fault and all(_reads_frames(each.version) for each in fleet.servers)
 
     async def _readable(
-        self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys, kept: Sequence[str]
+        self, state: FrameState, cluster: ClusterClient, keys: GatewayKeys, orphaned: Sequence[str]
     ) -> dict[str, Condition]:
-        """Return the condition Readable: whether every API server can read the stopped and `kept` resources.
+        """Return the condition Readable: whether all API servers can read the stopped and orphaned resources.
 
-        Resources that a configuration covers in its condition Converged are skipped. If none is left, there is
-        no condition.
+        Resources that a configuration already reports on are skipped. If none is left, there is no condition.
         """
-        names = {*keys.stopped, *kept}
+        names = {*keys.stopped, *orphaned}
         for each in self._configurations:
             gateways = StorageCompressionStatus.from_object(each.obj).gateways
             if (
@@ -327,24 +328,28 @@ class FrameController(Controller[FrameState]):
             state.route_checker = RouteChecker(
                 self._deps.api, self._deps.clock, keys.prefix, self._intervals.route_check
             )
+        # For each resource, find out which API servers read it through a gateway, and which bypass them.
         routes = await probe_routes(state.route_checker, cluster, sorted(names))
-        direct = {address for each in routes.values() for address in each.bypassing_addresses}
-        old = await servers_before_1_38(self._deps.api, direct) if direct else ()
-        # `reads_now`: each API server was seen to use a gateway, or is not `old` (before 1.38) and needs none.
-        # `stays_readable`: no served resource has a `unverified_reason` either.
-        reads_now = readable_condition(routes, old) is None
-        stays_readable = reads_now and not any(
+        bypassing = {address for each in routes.values() for address in each.bypassing_addresses}
+        old_bypassing = await servers_before_1_38(self._deps.api, bypassing) if bypassing else ()
+        # The probes pass if each API server was seen to use a gateway, or is new enough to need none.
+        probes_passed = readable_condition(routes, old_bypassing) is None
+        # Even then, an API server may not have been asked, or kubeadm may drop its flags at the next upgrade.
+        # A resource that is not served, as after its CRD was deleted, has no reader to worry about.
+        has_doubts = any(
             each.is_resource_served and each.unverified_reason for each in routes.values()
         )
-        if not (stays_readable or await self._api_servers_read_frames()):
-            # Alerts match this status and reason, so they are also used if an API server is merely unproven.
-            # A `unverified_reason` can advise giving kubeadm the flags of the API servers' manifests. Unless
-            # `reads_now`, those flags may be wrong, so show the faults instead.
-            doubts = (each.unverified_reason for each in routes.values() if each.unverified_reason)
-            faults = dict.fromkeys(doubts if reads_now else route_faults_to_report(routes.values()))
-            message = f"etcd holds compressed values, and {'; '.join(faults)}"
-            return {"Readable": Condition(False, "NotThroughGateways", message)}
-        return {"Readable": Condition(True, "Readable", "every API server can read them")}
+        if (probes_passed and not has_doubts) or await self._api_servers_read_frames():
+            return {"Readable": Condition(True, "Readable", "every API server can read them")}
+        if probes_passed:
+            reasons = [each.unverified_reason for each in routes.values() if each.unverified_reason]
+        else:
+            # A doubt can advise giving kubeadm the API servers' current flags. Those may be wrong if a probe
+            # has failed, so report the failures instead.
+            reasons = route_faults_to_report(routes.values())
+        message = f"etcd holds compressed values, and {'; '.join(dict.fromkeys(reasons))}"
+        # Alerts match this status and reason, so they are also used for a mere doubt.
+        return {"Readable": Condition(False, "NotThroughGateways", message)}
 
     def show_metrics(self) -> None:
         """Set the gauges of each watched etcd. An unwatched one gets none, and an alert relies on that."""
@@ -378,10 +383,10 @@ def _reads_frames(version: Json) -> bool:
     return server is not None and can_compress(server)
 
 
-async def _reversible(cluster: ClusterClient, target: Target, growth: int) -> Condition:
-    """Return the condition Reversible: whether the quota has room for `growth` bytes more."""
+async def _reversible(cluster: ClusterClient, target: Target, growth_bytes: int) -> Condition:
+    """Return the condition Reversible: whether the quota has room for `growth_bytes` bytes more."""
     try:
         usage = await quota_usage(cluster, target.quota_bytes)
     except ClusterNotHealthy as error:
         return Condition(None, error.reason, str(error))
-    return reversible_condition(AuditStatus(reversible=keeps_headroom(usage, growth)))
+    return reversible_condition(AuditStatus(reversible=keeps_headroom(usage, growth_bytes)))

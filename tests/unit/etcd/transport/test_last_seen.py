@@ -12,7 +12,7 @@ from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.known_cluster import KnownCluster
 from etcdmaint.etcd.transport.last_seen import LastSeenMembers, addresses_of
 from etcdmaint.etcd.types import Member, MemberList
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.targets.clusters import TargetFinder
 from tests.unit.clock import START

@@ -10,7 +10,7 @@ from typing import Any
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, Member, MemberStatus
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.health.measurement import Measurement, measurement_of
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.survey import Survey

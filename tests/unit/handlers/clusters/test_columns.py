@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import CredentialsUnavailable, MemberUnreachable
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.health.measurement import unreachable
 from tests.unit.handlers.clusters.looks import MIB, NOW, look, obj, status
 

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.errors import MemberUnreachable, NoLeader, PermissionDenied, SpaceExceeded
-from etcdmaint.handlers.compaction.compactors import compacting_condition
+from etcdmaint.handlers.compaction.conditions import compacting_condition
 from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.etcds import COMPACT, working
 

@@ -125,7 +125,7 @@ async def test_the_policy_stays_while_any_object_may_have_written_it(
             cluster.configurations.on_update(obj)
     if is_watched:
         cluster.objects.clear()
-    assert await cluster.frames._object_is_gone() is (with_gateway is None)
+    assert await cluster.frames._is_policy_orphaned() is (with_gateway is None)
 
 
 @pytest.mark.parametrize(

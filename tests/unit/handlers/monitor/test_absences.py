@@ -15,7 +15,7 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.discovery import no_member_list_error
 from etcdmaint.etcd.reachability import UnreachableReason
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.handlers.monitor.absences import AbsenceLog
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.health.observation import ClusterStatus

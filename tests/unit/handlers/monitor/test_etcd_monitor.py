@@ -18,7 +18,7 @@ from etcdmaint.errors import (
     WrongMember,
 )
 from etcdmaint.etcd.target import Target
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.handlers.monitor.surveyor import health_read_error
 from etcdmaint.health.measurement import Measurement
 from tests.unit.compaction.stepped import FakeCluster

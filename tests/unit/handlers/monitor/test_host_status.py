@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.host import Host, HostCapacity
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, PODS, ObjectRef

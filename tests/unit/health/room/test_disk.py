@@ -8,7 +8,7 @@ from etcdmaint.defrag.copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import RaftLog
-from etcdmaint.handlers.clusters.connection import status_if_worth_writing
+from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
 from etcdmaint.health.checks import availability
 from etcdmaint.health.measurement import measurement_of
 from etcdmaint.health.room.disk import disk_of
