@@ -169,7 +169,7 @@ async def sizes_are_current(candidate: MemberCheckContext) -> RunCheckResult:
             candidate.expected_defrag_seconds,
         ),
         due=candidate.row.outcome is MemberOutcome.PENDING,
-        compaction_wait_seconds=await candidate.compactions.wait_seconds_left(
+        compaction_wait_seconds=await candidate.compactions.poll(
             candidate.observation, candidate.row.member_id
         ),
     )

@@ -1,18 +1,16 @@
-"""Implements the lock that works under NOSPACE, from deletions alone. Runs and rescues use it.
+"""Implements a lock that works under NOSPACE, so that two clients do not defragment a full etcd at once.
 
-A full etcd refuses every put, but it deletes. So numbered keys, the *tickets*, are written in advance. The
-lowest number is the state: even is free, and odd is held. A *move* deletes the lowest tickets in one
-transaction, which only one client can win. For example, taking the lock moves from 100 to 101, renewing it to
-103, and releasing it to 104. After the *takeover time* without a move, another client may release it.
-docs/decisions/0102 has the rest.
+A full etcd refuses every put, but still deletes. So numbered keys, called tickets, are written in advance, and
+the lowest remaining number is the state of the lock: even is free, and odd is taken. Each change of state, or
+move, deletes the lowest tickets in one transaction, which only one client can win. For example, taking the lock
+moves from 100 to 101, renewing it to 103, and releasing it to 104. If no move is made for the takeover time,
+the owner counts as dead, and another client may release the lock. docs/decisions/0102 has the format.
 
-Tickets name no owner. A client therefore acts at number n only if etcd has answered that its own moves led to
-n - 2 and to n. So no other client ever acts at n + 2, and after a renewal without an answer the holder of n may
-move on from there, even if it was another client that broke the lock and took n + 2.
+The count of tickets stores one more fact that a full etcd could not store otherwise. Fewer than 32 record a
+"hold": the operator has stopped recovering this etcd from NOSPACE, and leaves it to a person. That has nothing
+to do with who holds the lock.
 
-The number of tickets also stores one fact: fewer than `HOLD_BELOW_TICKETS` mean that quota protection
-is *on hold*, and leaves the full etcd to a person. A *run* defragments the members, and a *rescue* also
-compacts first, to end NOSPACE.
+The functions below read and refill the tickets. `TicketLock`, at the end, is one client's side of the lock.
 """
 
 from __future__ import annotations
@@ -41,7 +39,7 @@ FULL_TICKET_COUNT: Final = 256
 TICKETS_RESERVED_FOR_PERSON: Final = 32
 """Tickets that automation leaves for a person, above the `HOLD_BELOW_TICKETS`."""
 HOLD_BELOW_TICKETS: Final = 32
-"""Fewer tickets record a hold of quota protection. No run takes the count below it."""
+"""Fewer tickets record a hold, so the lock's own moves never take the count below this."""
 
 _RANGE_END = TICKETS_KEY + b":"
 _PUTS_PER_TXN = 64
@@ -50,14 +48,16 @@ _SUPPLY_BYTES = 128 << 10
 """More than writing all tickets adds to the file."""
 _UNKNOWN_TAKEOVER = 3600.0
 """The takeover time in seconds if none is stored."""
-_NO_LOCK = Compare.mod_revision(LOCK_KEY, 0)
+_LOCK_KEY_IS_ABSENT = Compare.mod_revision(LOCK_KEY, 0)
+"""The condition that the ordinary lock key, which is used while etcd accepts writes, is absent."""
+_TICKETS_TO_RENEW_AND_RELEASE = 2 + 1
+_TICKETS_TO_BEGIN = 1 + 1 + _TICKETS_TO_RENEW_AND_RELEASE
+"""One to take over from a dead client, one to take the lock, and those to renew and release it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Tickets:
-    """The tickets as read from etcd: the `lowest` number, their `count`, and the `takeover_seconds`
-    time in seconds.
-    """
+    """The tickets as read from etcd: the `lowest` number, their `count`, and the takeover time."""
 
     lowest: int = 0
     count: int = 0
@@ -73,7 +73,7 @@ class Tickets:
 
     @property
     def hold_is_recorded(self) -> bool:
-        """Under NOSPACE: whether quota protection is on hold."""
+        """Under NOSPACE: whether the operator has left the recovery to a person."""
         return 0 < self.count < HOLD_BELOW_TICKETS
 
     @property
@@ -182,13 +182,12 @@ async def record_hold(client: MemberClient, tickets: Tickets, *, timeout: float)
 class TicketLock:
     """Takes, renews and releases the ticket lock for one client. Its methods raise EtcdError.
 
-    An `unattended` client leaves the `TICKETS_RESERVED_FOR_PERSON` for a person. An `automatic` one does too,
-    and changes a full etcd only while it holds a ticket.
-    The parameter `tickets` is always the tickets as just read.
+    A client calls `require_free`, `take`, `renew` before each change to etcd, and then `release_once` or
+    `abandon`. The parameter `tickets` is always the tickets as just read.
 
-    A client calls `require_free`, `take`, `renew` before each change, and then `release` or `abandon`.
-    `_held` says whether it may act. `_number` outlasts that if a release got no answer, so that a later call
-    can finish it.
+    There are three kinds of client. A person's command may use the reserved tickets. An `unattended` client,
+    such as an EtcdDefrag, may not. An `automatic` one is the operator's recovery from NOSPACE: it is unattended
+    too, and in addition never changes a full etcd without this lock.
     """
 
     def __init__(
@@ -203,15 +202,17 @@ class TicketLock:
         self.last_read = Tickets()
         self._clock = clock
         self._timeout = timing.rpc_timeout
-        self._validity = timing.lock_margin / 2
+        self._max_renewal_age_seconds = timing.lock_margin / 2
         self._retry = Retry(clock, timing)
         self._held = False
-        self._number: int | None = None
-        """The number to which our last answered move has led, until we know that we no longer hold it."""
-        self._unanswered: int | None = None
+        """True from `take` until a release is begun or the lock is abandoned."""
+        self._confirmed_number: int | None = None
+        """Where our last answered move has led. It stays after a failed release, so that can be repeated."""
+        self._unanswered_number: int | None = None
         """The number to which a move without an answer would have led."""
-        self._renewed_at = self._released_at = -math.inf
-        self._last_state: Compare | None = None
+        self._renewed_at = -math.inf
+        self._released_at = -math.inf
+        self._last_seen_condition: Compare | None = None
         self._unchanged_since = 0.0
 
     @property
@@ -220,21 +221,21 @@ class TicketLock:
         return self._held
 
     def has_enough_tickets(self, tickets: Tickets) -> bool:
-        """Return whether this client may spend five tickets: to take over, take, renew (two) and release."""
-        return self._usable(tickets) >= 5
+        """Return whether this client may spend enough tickets to take, renew and release the lock."""
+        return self._spendable_tickets(tickets) >= _TICKETS_TO_BEGIN
 
-    def _usable(self, tickets: Tickets) -> int:
+    def _spendable_tickets(self, tickets: Tickets) -> int:
         """Return how many tickets this client may spend. Its moves must neither record a hold nor erase one."""
         if self.unattended:
             return tickets.count - HOLD_BELOW_TICKETS - TICKETS_RESERVED_FOR_PERSON
-        # During a hold, the last ticket must stay, because an etcd without any records no hold.
+        # During a hold, the last ticket must stay, because a count of zero does not mean a hold.
         return tickets.count - (1 if tickets.hold_is_recorded else HOLD_BELOW_TICKETS)
 
     async def read(self, client: MemberClient) -> Tickets:
         """Read the tickets, and note since when they have not changed."""
         tickets = self.last_read = await read_tickets(client, timeout=self._timeout)
-        if tickets.unchanged_condition != self._last_state:
-            self._last_state = tickets.unchanged_condition
+        if tickets.unchanged_condition != self._last_seen_condition:
+            self._last_seen_condition = tickets.unchanged_condition
             self._unchanged_since = self._clock.monotonic()
         return tickets
 
@@ -246,7 +247,7 @@ class TicketLock:
         ):
             return ""
         who = "a rescue or defragmentation that began under NOSPACE"
-        if tickets.lowest == self._unanswered:
+        if tickets.lowest == self._unanswered_number:
             who += ", or by this client, which got no answer when it asked for that ticket"
         takeover = format_duration(tickets.takeover_seconds)
         return f"{who} (a waiting client takes over after {takeover} without progress)"
@@ -258,7 +259,7 @@ class TicketLock:
         """
         tickets = await self._retry(lambda: self.read(client))
         if tickets.held and (break_lock or not self.holder(tickets)):
-            await self._retry(lambda: self._move(client, tickets, 1))
+            await self._retry(lambda: self._move(client, tickets, step=1))
             tickets = await self._retry(lambda: self.read(client))
         if tickets.held:
             raise LockHeld(f"the cluster is held by {self.holder(tickets)}")
@@ -267,7 +268,7 @@ class TicketLock:
     async def take(self, client: MemberClient, tickets: Tickets) -> None:
         """Take the lock, if the tickets are unchanged and the ordinary lock key is absent. Raises LockHeld."""
         self.abandon()
-        if not await self._retry(lambda: self._advance(client, tickets, 1)):
+        if not await self._retry(lambda: self._advance(client, tickets, step=1)):
             raise LockHeld(await self._why_not_ours(client, "has just taken"))
         self._held = True
         self.times_taken += 1
@@ -275,8 +276,7 @@ class TicketLock:
     async def renew(self, client: MemberClient) -> None:
         """Renew the lock, which restarts the takeover time. Call it before each change. Raises LockLost.
 
-        It can be repeated after a lost request or a lost answer. It then makes two answered moves, as the
-        module's docstring requires.
+        The call can be repeated after a lost request or a lost answer.
         """
         if not self.held:
             if self.automatic:
@@ -285,79 +285,95 @@ class TicketLock:
         tickets = await self.read(client)
         if await self._renew_from(client, tickets):
             return
-        if self._unanswered is not None:
-            # Read again: the lost request may have arrived only just before its repetition.
-            tickets = await self.read(client)
-            if (
-                self._is_after_lost_renewal(tickets)
-                and self.has_enough_tickets(tickets)
-                and await self._advance(client, tickets, 2)
-                and await self._renew_from(client, await self.read(client))
-            ):
-                return
+        if self._unanswered_number is not None and await self._recover_lost_renewal(client):
+            return
         raise LockLost(await self._why_not_ours(client, "has taken"))
+
+    async def _recover_lost_renewal(self, client: MemberClient) -> bool:
+        """Regain the lock after a renewal that got no answer. Return whether that has succeeded.
+
+        Tickets name no owner. Suppose that we stood at 103, got no answer to a renewal, and now read 105.
+        Either our renewal was carried out, or a rival has broken our lock (104) and taken it (105). Going
+        on is safe in both cases, because a client changes etcd only after two answered moves of its own
+        in a row, normally `take` and `renew`. So a rival at 105 has changed nothing yet, and must first move
+        to 107. We try the same move, and only one of us can win it.
+
+        We then obey that rule ourselves, and move on to 109 before we change anything. Otherwise a rival
+        whose own move to 107 got no answer could reason as we did, and take the lock while we work.
+        """
+        # Read again: the lost request may have arrived only just before its repetition.
+        tickets = await self.read(client)
+        if not (self._is_after_lost_renewal(tickets) and self.has_enough_tickets(tickets)):
+            return False
+        if not await self._advance(client, tickets, step=2):
+            return False
+        return await self._renew_from(client, await self.read(client))
 
     async def _renew_from(self, client: MemberClient, tickets: Tickets) -> bool:
         """Renew the lock, and return True, if the tickets stand at this client's number."""
-        # A renewal takes two tickets, and the release one. With fewer, a person's run goes on without renewing,
-        # because no automation takes the lock then.
-        enough = self._usable(tickets) >= 3
-        if self.unattended and not enough:
+        # With too few tickets, a person's command goes on without a move, because no unattended client takes
+        # the lock then.
+        can_afford_move = self._spendable_tickets(tickets) >= _TICKETS_TO_RENEW_AND_RELEASE
+        if self.unattended and not can_afford_move:
             raise LockLost("the last tickets are left for `etcdmaint rescue`")
-        if tickets.lowest != self._number:
+        if tickets.lowest != self._confirmed_number:
             return False
-        if enough:
-            return await self._advance(client, tickets, 2)
+        if can_afford_move:
+            return await self._advance(client, tickets, step=2)
         self._renewed_at = self._clock.monotonic()
         return True
 
     def _is_after_lost_renewal(self, tickets: Tickets) -> bool:
         """Return whether the tickets stand where one unanswered renewal of ours would have left them."""
         return (
-            self._unanswered is not None
-            and self._number == tickets.lowest - 2
+            self._unanswered_number is not None
+            and self._confirmed_number == tickets.lowest - 2
             and self._clock.monotonic() - self._renewed_at < tickets.takeover_seconds
         )
 
-    async def _why_not_ours(self, client: MemberClient, took: str) -> str:
-        if self._unanswered is not None and (holder := self.holder(await self.read(client))):
+    async def _why_not_ours(self, client: MemberClient, verb: str) -> str:
+        """Return the message for a failed move. It says if an unanswered move of ours may be the cause."""
+        if self._unanswered_number is not None and (holder := self.holder(await self.read(client))):
             return f"the cluster is held by {holder}"
-        return f"another client {took} the lock of the cluster"
+        return f"another client {verb} the lock of the cluster"
 
     def assert_fresh(self) -> None:
         """Raise LockLost if the last renewal is over 30 s old by default, as after a suspended process."""
-        if self.held and self._clock.monotonic() - self._renewed_at > self._validity:
+        if self.held and self._clock.monotonic() - self._renewed_at > self._max_renewal_age_seconds:
             raise LockLost("this process stood still, and another client may have taken over")
 
     def abandon(self) -> None:
         """Forget the lock and leave it to expire, because a member may still be defragmenting."""
-        self.abandoned_number = self._number or self.abandoned_number
+        self.abandoned_number = self._confirmed_number or self.abandoned_number
         self._held = False
-        self._number = None
+        self._confirmed_number = None
 
     async def release_once(self, client: MemberClient) -> None:
         """Try once to release the lock. This sends nothing if the lock cannot be ours."""
         if self._held:
             self._held = False
             self._released_at = self._clock.monotonic()
-        while self._number is not None:
+        while self._confirmed_number is not None:
             tickets = await self.read(client)
-            ours = tickets.lowest == self._number or self._is_after_lost_renewal(tickets)
-            # After a restore, the same numbers come again.
+            ours = tickets.lowest == self._confirmed_number or self._is_after_lost_renewal(tickets)
+            # Do not repeat a release much later: once etcd is restored from a backup, the same numbers come
+            # again, and may be another client's.
             recent = self._clock.monotonic() - self._released_at < tickets.takeover_seconds
-            if not (ours and recent) or await self._move(client, tickets, 1):
-                self._number = None
+            if ours and recent and not await self._move(client, tickets, step=1):
+                continue  # The tickets have changed since the read, perhaps by a late request of ours.
+            self._confirmed_number = None
 
     async def _advance(self, client: MemberClient, tickets: Tickets, step: int) -> bool:
         """Move `step` tickets on, to a number that this client then holds. Return whether etcd confirmed it."""
         began = self._clock.monotonic()
-        earlier = self._unanswered
-        self._unanswered = tickets.lowest + step
-        if not await self._move(client, tickets, step, _NO_LOCK):
-            self._unanswered = earlier
+        earlier = self._unanswered_number
+        # Set before the request, so that it stays set if `_move` raises.
+        self._unanswered_number = tickets.lowest + step
+        if not await self._move(client, tickets, step, _LOCK_KEY_IS_ABSENT):
+            self._unanswered_number = earlier
             return False
-        self._number = tickets.lowest + step
-        self._unanswered = None
+        self._confirmed_number = tickets.lowest + step
+        self._unanswered_number = None
         self._renewed_at = began
         return True
 

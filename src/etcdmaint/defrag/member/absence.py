@@ -1,10 +1,11 @@
-"""Classifies the member that a run waits for: it is defragmenting, may be defragmenting, or is absent.
+"""Tells whether a member that a run waits for is busy defragmenting, or is down.
 
-`Admission` decides by that whether the run keeps its concurrency slot, and `Runner` what the status says. In
-each function, `error` is what has deferred the run, and `lock` gives access to the run's record and connection.
-The member *in flight* is the one that may have been asked to defragment.
+Both kinds of member fail to answer, but they call for different things. A defragmentation loads a disk, so its
+run must go on counting against --max-concurrent-runs. A member that is down may stay so for hours, so its run
+should let other runs go ahead, and tell a person. The member's /metrics shows which is the case. Without
+/metrics, the only hints are how the requests fail, and how long ago the member was asked to defragment.
 
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+In each function, `error` is why the run waits, and `lock` gives access to the run's progress and connection.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from datetime import timedelta
 from etcdmaint.defrag.duration.turn_limit import RUNBOOK
 from etcdmaint.defrag.locking.run_lock import RunLock
 from etcdmaint.defrag.member.outcome import StillAtWork
+from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import (
     ConnectionLost,
     EtcdError,
@@ -32,71 +34,84 @@ _NO_ANSWER = frozenset(
 def counts_as_defragmenting(error: EtcdmaintError, lock: RunLock) -> bool:
     """Return whether the run waits for a member that must be treated as defragmenting.
 
-    Without /metrics, such a member looks like one that hangs. It then counts until its Defragment times out.
+    That is so if its /metrics says so, or if requests time out while its Defragment is still within its own
+    timeout.
     """
     if isinstance(error, StillAtWork):
         return True
-    row = lock.record_writer.state.in_flight
-    cause = error.__cause__
-    if row is None or row.started_at is None or not isinstance(cause, EtcdError):
+    member = _member_being_defragmented(lock)
+    cause = error.__cause__  # The run wraps etcd's error in one that names the member.
+    if member is None or member.started_at is None or not isinstance(cause, EtcdError):
         return False
-    age = abs(lock.deps.clock.now() - row.started_at).total_seconds()
-    # `may_be_blocked`: the error is one that a defragmenting member causes too.
-    return may_be_blocked(cause) and age < lock.cluster_view.turn_timeouts.get(row.member_id, 0.0)
+    elapsed_seconds = abs(lock.deps.clock.now() - member.started_at).total_seconds()
+    defragment_timeout = lock.cluster_view.turn_timeouts.get(member.member_id, 0.0)
+    return may_be_blocked(cause) and elapsed_seconds < defragment_timeout
 
 
 def may_defragment_unseen(error: EtcdmaintError, lock: RunLock) -> bool:
-    """Return whether the member in flight accepts connections, but has no /metrics to show what it does."""
-    row = lock.record_writer.state.in_flight
-    if row is None or _had_metrics(row.member_id, lock):
+    """Return whether a defragmentation cannot be ruled out, because the member hangs and has no /metrics.
+
+    This is the weaker suspicion, for when `counts_as_defragmenting` is false. It has no time limit, because
+    etcd goes on defragmenting after the call has timed out.
+    """
+    member = _member_being_defragmented(lock)
+    if member is None or _had_metrics(member.member_id, lock):
         return False
-    failure = error if isinstance(error, EtcdError) else error.__cause__
-    if lock.cluster_view.connected:
-        try:
-            lock.cluster_view.cluster.client(row.member_id)
-        except EtcdError as fault:
-            # The run's own error may be about another member.
-            failure = fault
+    run_failure = error if isinstance(error, EtcdError) else error.__cause__
+    # Prefer the member's own error, because the run's may be about another member.
+    failure = _connection_error(member.member_id, lock) or run_failure
     if not isinstance(failure, EtcdError):
         return False
     return may_be_blocked(failure) or why_unreachable(failure) is UnreachableReason.NOT_RESPONDING
 
 
+def _member_being_defragmented(lock: RunLock) -> MemberRow | None:
+    """Return the member that may have been sent a Defragment whose outcome is not known yet, if any."""
+    return lock.record_writer.state.in_flight
+
+
+def _connection_error(member_id: int, lock: RunLock) -> EtcdError | None:
+    """Return why connecting to this member has failed, if it has. This sends no request."""
+    if lock.cluster_view.connected:
+        try:
+            lock.cluster_view.cluster.client(member_id)  # Raises the stored error, if any.
+        except EtcdError as error:
+            return error
+    return None
+
+
 def _had_metrics(member_id: int, lock: RunLock) -> bool:
     """Return whether the member's /metrics are known to have been readable.
 
-    After a restart of this process, only the lock's value shows that. If it does not, the answer is no, so that
-    the run keeps its slot and the limit on concurrent runs holds.
+    This process remembers where it has found /metrics. After a restart, the only evidence is the cluster's
+    lock, into which the run writes the member's count of defragmentations, from /metrics, before each
+    Defragment. Without evidence the answer is no, which errs towards keeping --max-concurrent-runs.
     """
-    mark = lock.last_mark
-    # Before each Defragment, the run writes the member into the lock, with `defrag_count` from its /metrics.
-    is_marked = mark is not None and mark.member == member_id and mark.defrag_count is not None
-    return is_marked or member_id in lock.cluster_view.target.access.memory.metrics_endpoints
+    lock_value = lock.last_mark
+    if lock_value and lock_value.member == member_id and lock_value.defrag_count is not None:
+        return True
+    members_with_known_metrics = lock.cluster_view.target.access.memory.metrics_endpoints
+    return member_id in members_with_known_metrics
 
 
 def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:
-    """Whether a run that has begun waits for an absent member, and has to advise a person of it.
+    """Return whether a run that has begun waits for an absent member, and has to advise a person of it.
 
-    A command and a rescue have advice of their own.
+    Only an EtcdDefrag does, because a command and the recovery from NOSPACE have advice of their own.
     """
-    deps = lock.deps
     is_absent = error.reason in _NO_ANSWER and not counts_as_defragmenting(error, lock)
-    # `unattended` is true for an EtcdDefrag.
-    return (
-        is_absent
-        and lock.record_writer.state.begun
-        and deps.request.unattended
-        and not deps.is_rescue
-    )
+    is_etcd_defrag = lock.deps.request.unattended and not lock.deps.is_rescue
+    return is_absent and lock.record_writer.state.begun and is_etcd_defrag
 
 
 def describe_absence(error: EtcdmaintError, lock: RunLock) -> str:
     """Return the message that says which member the run waits for, until when, and what a person can do."""
-    # To the nearest minute: a schedule's runs are created on the minute, and the text must not flap.
+    # Adding 30 s rounds to the nearest minute. Scheduled runs are created on the minute, so cutting the
+    # seconds off would make the text flap between two minutes.
     deadline = lock.deps.clock.now() + timedelta(
         seconds=lock.cluster_view.seconds_until_deadline + 30
     )
-    # Not "replace it": that loses the data of an only member, and the majority of two.
+    # Do not advise replacing the member: a cluster of one would lose its data, and one of two its quorum.
     return (
         f"{str(error).rstrip('.')}. The run waits until {deadline:%Y-%m-%d %H:%M} UTC, and then fails. "
         f"Read the member's log, and start it if it is down. See {RUNBOOK}"

@@ -1,15 +1,15 @@
-"""Detects a compaction that a member is working on, and times a run's wait for its end.
+"""Detects that a member is compacting, and limits how long its defragmentation waits for that.
 
-A defragmentation copies the revisions that a compaction has not reached yet, and so leaves the file large.
-/metrics shows a compaction at no cost, but only once it has cleared etcd's index in memory. Without /metrics,
-the run sends a compaction that the member refuses. That delays all writes behind any long read, so it is sent
-only until the member has once been found idle.
-`defrag/checks/member.py` calls this.
+A defragmentation copies the revisions that a compaction has not deleted yet, and so leaves the file large. It
+is better to wait, but not for ever, because on a busy etcd one compaction follows the other.
 
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+/metrics shows a compaction at no cost, although only once etcd has compacted its index in memory. Without
+/metrics, we probe with a Compact request that the member refuses.
 """
 
 from __future__ import annotations
+
+from typing import NamedTuple
 
 from etcdmaint.defrag.cluster.view import ClusterView
 from etcdmaint.defrag.run import RunDependencies
@@ -18,40 +18,53 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.observation import ClusterStatus
 
 
+class _ProbeResult(NamedTuple):
+    is_compacting: bool = False
+    just_ended: bool = False
+
+
 class CompactionWaits:
-    """Times one run's waits for compactions. Together they last at most `Timing.settle_limit`."""
+    """Times one run's waits for compactions. Together they last at most `Timing.settle_limit`.
+
+    The run calls `poll` each time it checks the member that is next, and waits or goes ahead by the result.
+    It calls `stop_waiting` when it goes ahead, and `forget` after it has waited for anything else.
+    """
 
     def __init__(self, deps: RunDependencies, view: ClusterView) -> None:
         self._deps = deps
         self._view = view
-        self._compacting: dict[int, MemberMetrics | None] = {}
+        self._metrics_at_wait_start: dict[int, MemberMetrics | None] = {}
         """The members that compact, with their metrics when that was first seen."""
-        self._exempt: set[int] = set()
-        """The members whose further compactions are not waited for."""
-        self._waited = 0.0
+        self._done_waiting_for: set[int] = set()
+        """The members that have had their wait: a compaction was seen to end, or a probe found none."""
+        self._waited_seconds = 0.0
         self._waiting_since: float | None = None
+        """The time of the last `poll`, if the run has been waiting for a compaction since."""
         self.just_ended = False
-        """Whether `wait_seconds_left` has just seen the end of a compaction that was waited for."""
+        """Whether the last `poll` saw a compaction end, so that the sizes read before it are outdated."""
 
-    async def wait_seconds_left(self, observation: ClusterStatus, member_id: int) -> float | None:
-        """Return how many more seconds the run may wait for the member's compaction, or None if it has none."""
+    async def poll(self, observation: ClusterStatus, member_id: int) -> float | None:
+        """Check the member for a compaction, count the time waited since the last poll, and set `just_ended`.
+
+        Return how many more seconds the run may wait, or None if there is no compaction to wait for.
+        """
         self.just_ended = False
         if self._deps.is_rescue:
-            return None  # A rescue waits for its own compaction.
+            return None  # The recovery from NOSPACE compacts first, and waits for that itself.
         now = self._deps.clock.monotonic()
         metrics = observation.metrics.get(member_id)
         if metrics is None or metrics.compactions_begun is None:
-            busy = await self._probe_compaction(member_id)
+            is_compacting, self.just_ended = await self._probe_compaction(member_id)
         else:
-            busy = self._metrics_show_compaction(member_id, metrics)
+            is_compacting = self._metrics_show_compaction(member_id, metrics)
         if self._waiting_since is not None:
-            self._waited += now - self._waiting_since
-        self._waiting_since = now if busy else None
-        if busy:
-            self._compacting.setdefault(member_id, metrics)
-            return self._deps.timing.settle_limit - self._waited
-        if member_id in self._compacting:
-            del self._compacting[member_id]
+            self._waited_seconds += now - self._waiting_since
+        self._waiting_since = now if is_compacting else None
+        if is_compacting:
+            self._metrics_at_wait_start.setdefault(member_id, metrics)
+            return self._deps.timing.settle_limit - self._waited_seconds
+        if member_id in self._metrics_at_wait_start:
+            del self._metrics_at_wait_start[member_id]
             self.just_ended = True
         return None
 
@@ -62,28 +75,30 @@ class CompactionWaits:
     def forget(self) -> None:
         """Forget what was seen of each member, after a wait for something else. The time waited stays."""
         self.stop_waiting()
-        self._compacting.clear()
-        self._exempt.clear()
+        self._metrics_at_wait_start.clear()
+        self._done_waiting_for.clear()
 
     def _metrics_show_compaction(self, member_id: int, metrics: MemberMetrics) -> bool:
         """Return whether the member compacts, unless another compaction has followed the awaited one."""
-        first_metrics = self._compacting.get(member_id)
-        # On a busy etcd one compaction follows the other, and waiting for a gap would never end.
+        first_metrics = self._metrics_at_wait_start.get(member_id)
+        # If both figures have moved, the awaited compaction is over. Waiting for a gap might never end.
         if (
             first_metrics
             and first_metrics.compactions != metrics.compactions
             and first_metrics.compacted_revision != metrics.compacted_revision
         ):
-            self._exempt.add(member_id)
-        return metrics.is_compacting and member_id not in self._exempt
+            self._done_waiting_for.add(member_id)
+        return metrics.is_compacting and member_id not in self._done_waiting_for
 
-    async def _probe_compaction(self, member_id: int) -> bool:
-        """Return whether the member is compacting, by a request to compact that it always refuses.
+    async def _probe_compaction(self, member_id: int) -> _ProbeResult:
+        """Find out whether the member is compacting, by a request to compact that it always refuses.
 
-        The member answers only once its earlier compactions have ended, so a timeout means yes.
+        The member answers only once its earlier compactions have ended, so a timeout means yes. The probe
+        delays all writes behind any long read, so it is not repeated once the member was found idle.
         """
-        if member_id in self._exempt or self._deps.request.dry_run:
-            return False
+        if member_id in self._done_waiting_for or self._deps.request.dry_run:
+            return _ProbeResult()
+        just_ended = False
         clock = self._deps.clock
         timing = self._deps.timing
         began = clock.monotonic()
@@ -91,9 +106,9 @@ class CompactionWaits:
             member = self._view.cluster.client(member_id)
             await member.compact(-1, physical=True, timeout=timing.rpc_timeout)
         except RPCTimeout:
-            return True
+            return _ProbeResult(is_compacting=True)
         except (RevisionCompacted, PermissionDenied):
             # A slow refusal has waited for a compaction.
-            self.just_ended = clock.monotonic() - began > timing.commit_interval
-        self._exempt.add(member_id)
-        return False
+            just_ended = clock.monotonic() - began > timing.commit_interval
+        self._done_waiting_for.add(member_id)
+        return _ProbeResult(just_ended=just_ended)

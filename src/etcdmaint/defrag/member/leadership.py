@@ -1,7 +1,10 @@
-"""Moves etcd's leadership away from a member before its defragmentation, and reads what that would cost.
+"""Moves etcd's leadership away from a member before that member is defragmented.
 
-The cost is in leases: a new leader gives each its whole TTL again, so expiring keys pile up. The checks call
-`observe` and decide. `RunSteps` then calls `move`, and `confirm` after the next health check.
+A leader that defragments stalls the writes of the whole cluster, so it should hand over first. But a transfer
+has a cost too: the new leader gives every lease its whole TTL again. Keys that were about to expire, such as
+Kubernetes Events, then stay longer and pile up, which can fill an etcd that is near its quota.
+
+This module measures that cost and carries the transfer out. Whether to transfer is decided in `checks/`.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from etcdmaint.health.leadership.lease_sample import TRANSFER_KEY, LeaseSampler
 from etcdmaint.health.leadership.leases import LeaseSample
 from etcdmaint.health.observation import ClusterStatus
 
-_SAMPLE_MAX_AGE = 60.0  # seconds
+_SAMPLE_MAX_AGE_SECONDS = 60.0
 _MAX_ATTEMPTS = 3
 
 
@@ -34,45 +37,51 @@ class _Attempts:
     count: int = 0
     target: int = 0
     error: str = ""
-    reached: list[int] = field(default_factory=list)
-    """The targets, without those of calls whose connection broke."""
+    tried_targets: list[int] = field(default_factory=list)
+    """The targets so far. An attempt whose connection broke is left out, since its target is not to blame."""
     moved: bool = False
     given_up: bool = False
+    """`confirm` sets this and `moved`, so that it reports each result once."""
 
 
 class LeaderTransfers:
-    """Carries out the leadership transfers of one run.
+    """Carries out the leadership transfers of one run, that is, one pass over the members.
 
-    `outcomes` has a sentence for each member whose transfer has succeeded or was given up.
+    When the leader is next to be defragmented, the run calls these methods in order:
 
-    `_attempts` has an entry once `move` has asked that member. `confirm` then marks it as `moved` or
-    `given_up`, so that each result is reported once. `_leases` is the last sample of the leader's leases, or
-    None if that has failed.
+    1. `observe` gathers the figures from which the run decides whether to transfer.
+    2. `move` asks the leader to hand over.
+    3. `confirm`, after the next health check, looks at who leads. If the member still does, the run
+       starts again at 1, for at most three attempts.
     """
 
     def __init__(self, lock: RunLock) -> None:
         self.outcomes: dict[int, str] = {}
+        """By member ID: a sentence about its transfer, once that has succeeded or was given up."""
         self._lock = lock
         self._deps = lock.deps
         self._record = lock.record_writer
         self._view = lock.cluster_view
         self._attempts: dict[int, _Attempts] = {}
-        self._recorded_until = -math.inf
+        self._marker_fresh_until = -math.inf
+        """When half of the TTL of our last marker key has passed. No new one is written before."""
         self._sampler = LeaseSampler(lock.deps.clock, lock.deps.timing.rpc_timeout)
         self._leases: LeaseSample | None = None
-        self._term = 0
+        """The last sample of the leader's leases, or None if it could not be read."""
+        self._sampled_raft_term = 0
         self._sampled_at = -math.inf
 
     async def observe(self, observation: ClusterStatus, expected_seconds: float) -> TransferInputs:
-        """Return the inputs for deciding on a transfer, before the leader is blocked for
-        `expected_seconds` seconds.
+        """Return the figures that show whether etcd has room for the keys that a transfer would keep alive.
+
+        `expected_seconds` is how long the leader would be blocked if it were defragmented without a transfer.
         """
         request = self._deps.request
         leader = observation.leader
         await self._read_leases(observation)
         leases = self._leases
         if leases and leader in self._attempts:
-            # The recorded transfer is the one that is being tried, and must not count against itself.
+            # The marker key now comes from our own attempt, which must not count as an earlier transfer.
             leases = replace(leases, seconds_since_transfer=None)
         return TransferInputs(
             leases=leases,
@@ -90,12 +99,12 @@ class LeaderTransfers:
         now = self._deps.clock.monotonic()
         leader = self._view.cluster.client(observation.leader)
         term = max(status.raft_term for _, status in observation.voter_statuses())
-        if term == self._term and now - self._sampled_at < _SAMPLE_MAX_AGE:
+        if term == self._sampled_raft_term and now - self._sampled_at < _SAMPLE_MAX_AGE_SECONDS:
             if self._leases:
                 with contextlib.suppress(EtcdError):
                     self._leases = await self._sampler.check_renewals(leader)
             return
-        self._term = term
+        self._sampled_raft_term = term
         self._sampled_at = now
         self._leases = None
         try:
@@ -115,14 +124,15 @@ class LeaderTransfers:
         target = choose_transferee(
             observation,
             defragmented,
-            failed=attempts.reached,
+            # The member still leads, so no earlier target has taken or kept the leadership.
+            failed=attempts.tried_targets,
             earlier=self._view.first_healthy_observation,
         )
         assert target is not None
         failure: EtcdError | None = None
         try:
             leader = self._view.cluster.client(row.member_id)
-            await self._record_transfer(leader)
+            await self._write_transfer_marker(leader)
             await self._lock.assert_ours(leader)
             await leader.move_leader(
                 target,
@@ -132,11 +142,14 @@ class LeaderTransfers:
         except EtcdError as error:
             failure = error
         connection_broke = isinstance(failure, ConnectionLost | MemberUnreachable)
+        tried_targets = attempts.tried_targets
+        if not connection_broke:
+            tried_targets = [*tried_targets, target]
         self._attempts[row.member_id] = _Attempts(
             count=attempts.count + 1,
             target=target,
             error=str(failure or ""),
-            reached=attempts.reached if connection_broke else [*attempts.reached, target],
+            tried_targets=tried_targets,
         )
         if failure:
             # The transfer may still be under way, and one short fault must not use up all attempts.
@@ -144,28 +157,25 @@ class LeaderTransfers:
                 self._deps.clock, self._deps.timing.queue_interval, self._deps.stop
             )
 
-    async def _record_transfer(self, leader: MemberClient) -> None:
-        """Write a key that shows later runs that this transfer still delays the expiry of keys.
+    async def _write_transfer_marker(self, leader: MemberClient) -> None:
+        """Write a marker key that tells later runs that keys are still piling up from this transfer.
 
-        The transfer restarts the key's lease with all others, so the key expires together with the delayed
-        ones.
+        A second transfer would prolong the same keys again, so a later run has to know of this one. The
+        marker's TTL is the time until the prolonged keys are gone. The transfer restarts its lease with all
+        others, so the marker disappears together with those keys.
         """
         now = self._deps.clock.monotonic()
-        timing = self._deps.timing
-        # Write it if the transfer delays any keys, the run has the lock key (a full etcd allows none), and our
-        # last such write is at least half of its TTL old.
-        if (
-            self._leases
-            and self._leases.seconds_until_prolonged_expire
-            and self._lock.has_lock_key
-            and now > self._recorded_until
-        ):
+        marker_ttl = self._leases.seconds_until_prolonged_expire if self._leases else 0
+        if not marker_ttl:
+            return  # No keys are known that the transfer would prolong.
+        # A run lacks the lock key when etcd is full, and then no marker can be written either.
+        if self._lock.has_lock_key and now > self._marker_fresh_until:
             with contextlib.suppress(EtcdError):
                 lease, _ = await leader.lease_grant(
-                    self._leases.seconds_until_prolonged_expire, timeout=timing.rpc_timeout
+                    marker_ttl, timeout=self._deps.timing.rpc_timeout
                 )
                 await self._lock.put(TRANSFER_KEY, b"", lease)
-                self._recorded_until = now + self._leases.seconds_until_prolonged_expire / 2
+                self._marker_fresh_until = now + marker_ttl / 2
 
     def confirm(self, observation: ClusterStatus) -> None:
         """Record the result of the transfers, by who leads now and not by the RPC's answer.
@@ -181,6 +191,7 @@ class LeaderTransfers:
                     attempts.moved = True
                     self._report_moved(row, observation.name(observation.leader))
             elif attempts.count < _MAX_ATTEMPTS:
+                # Another attempt follows. If leadership had moved and has come back, withdraw that success.
                 self.outcomes.pop(row.member_id, None)
             else:
                 attempts.given_up = True

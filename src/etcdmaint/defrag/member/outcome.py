@@ -1,10 +1,11 @@
-"""Works out from an idle member's metrics and sizes whether a Defragment without an answer ran.
+"""Works out whether a Defragment call that got no answer has run, once its member is idle again.
 
-Before the call, a run writes a *mark* into its lock: the member, its count of defragmentations, and its
-process's start time. Comparing those is the best evidence, and the size of the file the second best. The
-functions are pure. `defragment.investigate` gathers their inputs.
+The answer can be lost to a timeout, a broken connection, or a crash of our own process. Simply asking again
+would block the member a second time, and if the first call made the kubelet restart it, so would the second.
 
-A *turn* is one member's defragmentation.
+The best evidence is etcd's count of defragmentations. Before the call, the run writes a mark into the
+cluster's lock: the member, that count, and the start time of the member's process. If the counts cannot be
+compared, the size of the database file decides. The functions here do no I/O.
 """
 
 from __future__ import annotations
@@ -49,47 +50,51 @@ class Conclusion:
 
 def infer_outcome(
     row: MemberRow,
-    before: LockValue | None,
+    lock_value: LockValue | None,
     metrics: MemberMetrics | None,
     sizes: MemberSizes,
     rule: DefragRule,
     *,
-    marked: bool,
+    trust_missing_mark: bool,
     failure: EtcdError | None,
 ) -> Conclusion:
-    """Return what became of the Defragment for the member in `row`, which is now idle.
+    """Return what became of the Defragment for the member in `row`, from its present `metrics` and `sizes`.
 
-    `before` is the lock's last value, which may mark another member. `marked` says that the lock would mark
-    this member if it had been asked. `failure` is the error that this process got for the call.
+    `lock_value` is the lock's last value, which may mark another member or none. `trust_missing_mark` says
+    that this member cannot have been asked without being marked. That is false under NOSPACE, when the lock
+    cannot be written. `failure` is the error that this process got for the call, if any.
     """
-    mark = before if before is not None and before.member == row.member_id else None
+    mark = lock_value if lock_value is not None and lock_value.member == row.member_id else None
     ran = _ran_by_count(mark, metrics)
     if ran:
         return Conclusion(Resolution.DEFRAGMENTED)
     if ran is False:
         why = "the member counts no defragmentation since it was asked"
         return Conclusion(Resolution.NOT_DONE, why)
+
     # Nothing but a defragmentation makes a database file smaller.
-    shrunk = row.db_size_before is not None and sizes.db_size < row.db_size_before
-    if marked and not shrunk and before is not None and mark is None:
+    if row.db_size_before is not None and sizes.db_size < row.db_size_before:
+        return Conclusion(Resolution.INFERRED)
+    if trust_missing_mark and lock_value is not None and mark is None:
         why = "the earlier process stopped before it had asked the member"
         return Conclusion(Resolution.NOT_DONE, why)
-    restart_time = _restarted_at(row, mark, metrics)
-    lacks_metrics = metrics is None or metrics.process_start_unix_time is None
-    maybe_restarted = lacks_metrics and isinstance(failure, ConnectionLost)
-    # After a possible restart, only a smaller file shows success. Otherwise it is enough that the rule no
-    # longer selects the member.
-    only_size_counts = (
-        restart_time is not None or maybe_restarted
-    ) and row.db_size_before is not None
-    looks_undone = not shrunk and (only_size_counts or still_due(rule, sizes))
-    if not looks_undone:
+
+    restart_was_seen = _restarted_at(row, mark, metrics) is not None
+    restart_is_invisible = metrics is None or metrics.process_start_unix_time is None
+    restart_is_suspected = restart_is_invisible and isinstance(failure, ConnectionLost)
+    # After a restart, only a smaller file would have shown success, provided that its old size is known.
+    # Otherwise it is enough that the rule, which selects the members worth defragmenting, no longer does so.
+    had_to_shrink = (restart_was_seen or restart_is_suspected) and row.db_size_before is not None
+    if not had_to_shrink and not still_due(rule, sizes):
         return Conclusion(Resolution.INFERRED)
-    if lacks_metrics and (failure is None or isinstance(failure, ConnectionLost | RPCTimeout)):
+
+    # The defragmentation has not happened. What remains is whether a restart has cut it short.
+    if restart_was_seen:
+        return Conclusion(Resolution.RESTARTED)
+    got_no_answer = failure is None or isinstance(failure, ConnectionLost | RPCTimeout)
+    if restart_is_invisible and got_no_answer:
         return Conclusion(Resolution.PRESUMED_RESTARTED)
-    if restart_time is None:
-        return Conclusion(Resolution.NOT_DONE, "it is still due by the rule")
-    return Conclusion(Resolution.RESTARTED)
+    return Conclusion(Resolution.NOT_DONE, "it is still due by the rule")
 
 
 def _ran_by_count(mark: LockValue | None, metrics: MemberMetrics | None) -> bool | None:
@@ -112,7 +117,7 @@ def _ran_by_count(mark: LockValue | None, metrics: MemberMetrics | None) -> bool
 def _restarted_at(
     row: MemberRow, mark: LockValue | None, metrics: MemberMetrics | None
 ) -> float | None:
-    """Return when the member's process started, if that was after its turn had begun, else None.
+    """Return when the member's process started, if that was after its defragmentation began, else None.
 
     This compares with the start time in the mark. Without one, it compares the member's clock with the run's.
     """

@@ -1,12 +1,9 @@
-"""Warns after a member's defragmentation if it has taken longer than something could wait.
+"""Tells the user what may have broken while a member was blocked by its defragmentation.
 
-The member answers nothing during its *turn*. That can pass four deadlines: the controllers' leader election,
-the nodes' patience with their API server, a liveness probe, and `maxTurn`. `Defragmenter` calls
-`report_at_once` before it saves the outcome, and `complete` afterwards.
-
-`target.controllers` is what the user has stated of the Kubernetes controllers' leader election.
-`probes.api_server` says that an API server runs on the member's node. Either shows that controllers depend on
-this etcd (`is_known`).
+A member answers nothing during its turn, that is, while it defragments. If that takes long, the Kubernetes
+controllers lose their leader election and exit, nodes become NotReady, or the member exceeds what its liveness
+probe or the user's `maxTurn` allows. So each finished turn is compared with these deadlines. A missed one
+gives a warning event, and a note, which is a sentence in the run's result.
 """
 
 from __future__ import annotations
@@ -40,7 +37,7 @@ class FinishedTurn:
 
     @property
     def is_open_ended(self) -> bool:
-        """Whether the member may have worked for longer."""
+        """Whether the member has worked, and perhaps for longer than the measured `seconds`."""
         has_worked = (
             self.row.outcome is MemberOutcome.DEFRAGMENTED or self.row.reason == "MemberRestarted"
         )
@@ -56,29 +53,42 @@ class FinishedTurn:
 
 
 class TurnReport:
-    """Sends an event for each turn that passes a deadline. For each deadline, a note names the longest turn."""
+    """Reports the turns of one run that have missed a deadline.
+
+    Each turn is reported in two passes. `report_at_once` uses what is already known, so that its notes are
+    saved with the member's outcome. `complete` then makes the slow lookups, and repeats the same checks with
+    their results. No warning is sent twice.
+    """
 
     def __init__(self, lock: RunLock, turns: TurnHistory) -> None:
         self._record = lock.record_writer
         self._view = lock.cluster_view
         self._turns = turns
         self._control_plane = ControlPlaneFinder(lock)
-        self._longest: dict[NoteReason, float] = {}
+        self._noted_seconds: dict[NoteReason, float] = {}
+        """For each kind of warning: the seconds of the turn that its note describes."""
         self._warned: set[tuple[int, NoteReason]] = set()
-        self._time_told_of: int | None = None
+        """The member IDs and kinds of warning for which an event was sent."""
+        self._member_with_noted_time: int | None = None
         """The ID of the last member for which a note says how long it was blocked."""
 
     def report_at_once(self, turn: FinishedTurn, *, has_controllers: bool = False) -> None:
         """Report what needs no request. Call it before the notes that predicted this turn are dropped.
 
-        `has_controllers` says that etcd's keys show a Kubernetes control plane.
+        `has_controllers` says that the lookups of `complete` have found a Kubernetes control plane.
         """
-        seconds = turn.seconds
-        if not (seconds or turn.is_open_ended):
+        if not (turn.seconds or turn.is_open_ended):
             return
         probes = self._probes(turn)
-        stated = self._view.target.controllers
-        if sum(not member.is_learner for member in self._view.cluster.members) == 1:
+        self._note_blocked_time(turn)
+        self._check_controllers(turn, probes, has_controllers=has_controllers)
+        self._check_nodes(turn, probes)
+        self._check_time_limits(turn, probes)
+
+    def _note_blocked_time(self, turn: FinishedTurn) -> None:
+        """Add a note if the turn has blocked the only voter, or if its time was not measured."""
+        voter_count = sum(not member.is_learner for member in self._view.cluster.members)
+        if voter_count == 1:
             # Without its answer, the member may only have been cut off from this process.
             if turn.is_answered:
                 note = RunNote(NoteReason.CLIENTS_WAITED, f"Every client had to wait: {turn}")
@@ -86,44 +96,52 @@ class TurnReport:
                 text = f"Every client may have had to wait: {turn}"
                 note = RunNote(NoteReason.CLIENTS_MAY_HAVE_WAITED, text)
             if self._record.note_once(note):
-                self._time_told_of = turn.row.member_id
-        elif not seconds:
+                self._member_with_noted_time = turn.row.member_id
+        elif not turn.seconds:
             self._record.note(RunNote(NoteReason.OTHER, str(turn)))
-            self._time_told_of = turn.row.member_id
-        deadline = turn_limit.controllers_renew_deadline(probes, stated)
-        is_known = stated or probes.api_server
-        was_forecast = bool(self._record.state.note_texts_for(NoteReason.CONTROLLERS_MAY_EXIT))
-        # If a late turn was predicted, an incomplete measurement does not withdraw the warning.
-        is_late = seconds >= deadline or (was_forecast and turn.is_open_ended)
-        # Under NOSPACE, controllers had lost their Leases before.
-        if (
-            is_late
-            and (is_known or was_forecast or has_controllers)
-            and not self._turns.nospace_armed
-        ):
+            self._member_with_noted_time = turn.row.member_id
+
+    def _check_controllers(
+        self, turn: FinishedTurn, probes: Probes, *, has_controllers: bool
+    ) -> None:
+        """Warn if Kubernetes controllers depend on this etcd, and may have failed to renew their Leases."""
+        if self._turns.nospace_armed:
+            return  # etcd refused writes, so the controllers had lost their Leases before the turn.
+        deadline = turn_limit.controllers_renew_deadline(probes, self._view.target.controllers)
+        is_known = self._is_known_control_plane(probes)
+        # Before the turn, the run may have predicted this. An incomplete measurement does not disprove it.
+        was_predicted = bool(self._record.state.note_texts_for(NoteReason.CONTROLLERS_MAY_EXIT))
+        is_late = turn.seconds >= deadline or (was_predicted and turn.is_open_ended)
+        if is_late and (is_known or was_predicted or has_controllers):
             waits = f"waits {rough_duration(deadline)}{'' if is_known else ' by default'}"
             what = "Controllers may have lost their leader election and exited"
-            self._warn(
-                NoteReason.CONTROLLERS_MAY_HAVE_EXITED,
-                what,
-                turn,
-                f"kube-controller-manager {waits}. See {GUIDE}",
-            )
-        if probes.api_server and seconds > turn_limit.NODE_NOT_READY_SECONDS:
+            why = f"kube-controller-manager {waits}. See {GUIDE}"
+            self._warn(NoteReason.CONTROLLERS_MAY_HAVE_EXITED, what, turn, why)
+
+    def _check_nodes(self, turn: FinishedTurn, probes: Probes) -> None:
+        """Warn if an API server on the member's node was blocked long enough for nodes to become NotReady."""
+        if probes.api_server and turn.seconds > turn_limit.NODE_NOT_READY_SECONDS:
             what = "Nodes that use one API server alone may have become NotReady"
             why = f"that can happen after {rough_duration(turn_limit.NODE_NOT_READY_SECONDS)}"
             self._warn(NoteReason.NODES_MAY_HAVE_BEEN_NOT_READY, what, turn, why)
-        # A probe comes first, because a longer maxTurn does not stop the kubelet.
-        for limit in (turn_limit.budget_of(probes, None, ""), self._turns.budget(probes)):
-            if (
-                limit.seconds
-                and seconds > limit.seconds
-                and limit.source != turn_limit.CONTROLLERS_BUDGET_SOURCE
-            ):
+
+    def _check_time_limits(self, turn: FinishedTurn, probes: Probes) -> None:
+        """Warn if the turn took longer than a liveness probe allows, or else longer than `maxTurn`."""
+        # The probe is checked on its own and first, because a longer `maxTurn` does not stop the kubelet.
+        probe_limit = turn_limit.budget_of(probes, None, "")  # as if `maxTurn` were not set
+        configured_limit = self._turns.budget(probes)
+        for limit in (probe_limit, configured_limit):
+            if limit.source == turn_limit.CONTROLLERS_BUDGET_SOURCE:
+                continue  # `_check_controllers` covers that deadline.
+            if limit.seconds and turn.seconds > limit.seconds:
                 why = f"{limit.source} allows {rough_duration(limit.seconds)}"
                 what = "A defragmentation passed its time limit"
                 self._warn(NoteReason.TURN_PASSED_LIMIT, what, turn, why)
-                break
+                return
+
+    def _is_known_control_plane(self, probes: Probes) -> bool:
+        """Return whether the user has described the controllers, or the member's node runs an API server."""
+        return bool(self._view.target.controllers or probes.api_server)
 
     async def complete(self, turn: FinishedTurn) -> None:
         """Add the warnings that need requests to etcd or the API server. Both may be slow after a turn."""
@@ -132,7 +150,7 @@ class TurnReport:
             with suppress(EtcdmaintError):
                 await self._turns.probes(member_id)
         probes = self._probes(turn)
-        is_known = self._view.target.controllers or probes.api_server
+        is_known = self._is_known_control_plane(probes)
         has_controllers = False
         if not is_known and turn.seconds >= turn_limit.controllers_renew_deadline(probes, None):
             with suppress(EtcdmaintError):
@@ -143,6 +161,7 @@ class TurnReport:
         self.report_at_once(turn, has_controllers=has_controllers)
 
     def _probes(self, turn: FinishedTurn) -> Probes:
+        """Return what was last looked up about the member's node: its liveness probes and API server."""
         return self._turns.last_probes.get(turn.row.member_id, Probes())
 
     def _warn(self, reason: NoteReason, what: str, turn: FinishedTurn, why: str) -> None:
@@ -154,10 +173,12 @@ class TurnReport:
         record = self._record
         with_time = f"{what}: {turn}, and {why}"
         record.event(EventSeverity.WARNING, EVENT_REASONS[reason], with_time)
-        # The note of an earlier process stays, because its time is not known here.
-        if turn.seconds > self._longest.get(reason, math.inf):
+        # There is one note for each reason, so a longer turn has to drop the old one. A note from before a
+        # restart of this process stays, because its seconds are not known here.
+        if turn.seconds > self._noted_seconds.get(reason, math.inf):
             record.drop_notes(reason)
-        is_time_told = member_id == self._time_told_of
-        if record.note_once(RunNote(reason, f"{what}: {why}" if is_time_told else with_time)):
-            self._longest[reason] = turn.seconds
-            self._time_told_of = member_id
+        # Do not repeat the member's blocked time if another note already gives it.
+        text = f"{what}: {why}" if member_id == self._member_with_noted_time else with_time
+        if record.note_once(RunNote(reason, text)):
+            self._noted_seconds[reason] = turn.seconds
+            self._member_with_noted_time = member_id

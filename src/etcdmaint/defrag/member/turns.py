@@ -1,12 +1,19 @@
 """Keeps the history of member defragmentations, to predict how long the next takes and to limit its time.
 
-A *turn* is the defragmentation of one member. The member answers no liveness probe meanwhile, so the kubelet
-can restart a member whose turn takes too long. A turn's *budget* is the time that it may take. A run asks
-`TurnHistory` for the history and the budget before each member, and reports the outcome afterwards.
-The rules are in `defrag/duration/turn_limit.py`.
+During its turn, that is, while it defragments, a member answers no liveness probe. So the kubelet restarts a
+member whose turn takes too long, and nothing is reclaimed. To avoid that, we record how long each turn took
+and whether the member restarted. `duration/turn_limit.py` then compares a prediction with the turn's budget,
+the time that it may take.
+
+A restart is stored with three flags, because not every restart is the fault of the turn:
+
+- presumed: it was not seen, but without /metrics it could not be ruled out.
+- confirmed: the member was seen working until a time limit was near, so that limit explains the restart.
+  `PastTurn` has the opposite flag, `restart_is_unexplained`.
+- repeated: the member restarted in its previous turn too, so chance is unlikely.
 
 The history is one JSON value in the etcd itself, the only place that both the operator and the command line
-reach. Other releases read that value too: docs/decisions/0102 has its format.
+reach. Other releases read it too (docs/decisions/0102). The format comes first below, then `TurnHistory`.
 """
 
 from __future__ import annotations
@@ -53,7 +60,7 @@ _MALFORMED = (ArithmeticError, AttributeError, KeyError, RecursionError, TypeErr
 
 
 def with_turn(history: Sequence[PastTurn], turn: PastTurn) -> tuple[PastTurn, ...]:
-    """Return the history `history` with `turn` added and old entries dropped, the oldest first.
+    """Return the history with `turn` added and old entries dropped, the oldest first.
 
     The new turn replaces any restart of the same member. Of the turns without a restart, only the last five
     with at least 100 MB in use stay: smaller ones do not show the disk's speed.
@@ -100,16 +107,18 @@ def _parse_turn(row: Any) -> PastTurn | None:
     """Parse one entry of the history, or return None if the entry is malformed."""
     try:
         budget = row.get("budget")
+        if budget is not None:
+            budget = float(budget) or math.inf  # Infinity is stored as 0.
+        restarted = row.get("restarted") is True
         turn = PastTurn(
             member_id=int(row["member"], 16),
             size=int(row["inUse"]),
             seconds=float(row["seconds"]),
             finished_at=datetime.fromisoformat(row["finishedAt"]),
-            restarted=row.get("restarted") is True,
-            budget=None if budget is None else float(budget) or math.inf,
+            restarted=restarted,
+            budget=budget,
             restart_is_presumed=row.get("presumed") is True,
-            restart_is_unexplained=row.get("restarted") is True
-            and row.get("confirmed") is not True,
+            restart_is_unexplained=restarted and row.get("confirmed") is not True,
             restart_is_repeated=row.get("repeated") is True,
             cache_warmup_seconds=float(row.get("read", 0)),
         )
@@ -132,10 +141,8 @@ async def read_turns(client: MemberClient, *, timeout: float) -> tuple[PastTurn,
 class TurnHistory:
     """Gives one run the history of its etcd and each member's budget, and records the run's own turns.
 
-    For each member, `prepare` comes first: it sets `nospace_armed`, by which `turns_that_count` and `budget`
-    then decide.
-    `record_turn` follows the turn. It writes through the run's lock, so only the lock's holder changes
-    the history.
+    For each member, call `prepare` first, then `turns_that_count` and `budget`, and after the turn
+    `record_turn`. That writes through the run's lock, so only the lock's holder changes the history.
     """
 
     def __init__(self, lock: RunLock) -> None:
@@ -153,10 +160,11 @@ class TurnHistory:
         """Whether NOSPACE was armed at the last `prepare`. No controller can renew a Lease then."""
 
     def turns_that_count(self, history: Sequence[PastTurn], probes: Probes) -> list[PastTurn]:
-        """Return the turns of the history `history` that count for a member with these liveness probes.
+        """Return the history without the restarts that should not keep this member from being defragmented.
 
-        A restart that counts can make the run skip its member. So a restart that no time limit explains
-        counts only in some cases, and never under NOSPACE, where a skip would keep etcd read-only.
+        A recorded restart can make the run skip its member. So an unexplained restart, which may have been
+        chance, is left out once it is 12 hours old or if its timing does not fit the time limit, unless it was
+        repeated. Under NOSPACE it is always left out, because a skip would keep etcd read-only.
         """
         if self.nospace_armed:
             return [
@@ -164,8 +172,6 @@ class TurnHistory:
             ]
         limit = self._restart_limit(probes)
         now = self._deps.clock.now()
-        # A single unexplained restart is dropped if its time rules the limit out as its cause
-        # (`counts_when_writable` is false), or after 12 hours (`is_expired_restart`).
         return [
             turn
             for turn in history
@@ -173,9 +179,9 @@ class TurnHistory:
         ]
 
     async def prepare(self, member_id: int, *, full: bool) -> Probes:
-        """Begin the decision about a member's turn, and return the member's liveness probes.
+        """Remember whether NOSPACE is armed (`full`) for the member's turn, and return its liveness probes.
 
-        `nospace_armed` says whether NOSPACE is armed. It applies to that turn until its outcome is recorded.
+        The flag is kept, because the turn's outcome must be judged by the state in which the turn began.
         """
         self.nospace_armed = full
         return await self.probes(member_id)
@@ -185,7 +191,7 @@ class TurnHistory:
     ) -> tuple[float, TurnBudget]:
         """Return the expected seconds and the budget for a member with `size` bytes in use.
 
-        `nospace_armed` says whether NOSPACE is armed, for this estimate alone.
+        `full` says whether NOSPACE is armed. Unlike in `prepare`, it applies to this call alone.
         """
         prediction = predict(
             member_id, size, self.turns_of_this_run, await self.read_recent_turns()
@@ -204,21 +210,20 @@ class TurnHistory:
         """Record a finished turn, for this run and for later ones.
 
         `seconds` is how long the member was seen defragmenting, or 0 if that is unknown. `presumed` says that
-        the restart was not seen, but cannot be ruled out. `at_most` is the seconds after which the member
-        had certainly stopped, or 0.
+        the restart was not seen, but cannot be ruled out. `at_most` is an upper bound for the seconds
+        that the member worked before it restarted, or 0 if none is known.
 
         Raises EtcdError if a restart could not be stored and the caller should try again.
         """
         size = row.db_size_in_use_before or 0
+        warmup_seconds = self.cache_warmup_seconds.get(row.member_id, 0.0)
         turn = PastTurn(
             member_id=row.member_id,
             # A size without its time would give a wrong rate. A restart needs its size in any case.
             size=size if seconds or restarted else 0,
             seconds=seconds,
             finished_at=self._deps.clock.now(),
-            cache_warmup_seconds=self.cache_warmup_seconds.get(row.member_id, 0.0)
-            if seconds
-            else 0.0,
+            cache_warmup_seconds=warmup_seconds if seconds else 0.0,
         )
         if restarted:
             turn = await self._as_restart(replace(turn, restart_is_presumed=presumed), at_most)
@@ -228,8 +233,7 @@ class TurnHistory:
             with suppress(EtcdError, LockLost):
                 await self._store(turn)
             self.turns_of_this_run.append(turn)
-        # Only the rescue of a full etcd has a `presence`. It remembers the restarts that etcd cannot store
-        # then.
+        # A full etcd cannot store a restart, so the recovery from NOSPACE keeps it in memory, in `presence`.
         if presence := self._deps.presence:
             presence.note_turn(turn)
 
@@ -237,10 +241,11 @@ class TurnHistory:
         """Return the turn marked as a restart, with its budget and whether a time limit explains it."""
         probes = await self.probes(turn.member_id)
         limit = self._restart_limit(probes)
-        # The member must have been seen working until its limit was near: of 60 s, for over 60 / 1.5 = 40 s.
+        # For example, a limit of 60 s explains the restart if the member was seen working for over 40 s.
         unexplained = not is_explained(turn.seconds, limit)
         if unexplained and limit is not None:
-            # Keep the upper bound, by which `counts_when_writable` judges whether the limit can be the cause.
+            # We may just have lost sight of the member early. Store the upper bound instead, so that
+            # `turns_that_count` can tell whether the member could have reached the limit.
             turn = replace(turn, seconds=max(turn.seconds, at_most))
         budget = self.budget(probes).seconds
         return replace(turn, restarted=True, restart_is_unexplained=unexplained, budget=budget)
@@ -287,6 +292,7 @@ class TurnHistory:
         return self._view.target.max_turn if requested is None else requested
 
     def _restart_limit(self, probes: Probes) -> float | None:
+        """Return the seconds without an answer after which the member is restarted, or None if unknown."""
         return restart_limit(probes, self._view.target.controllers, self._max_turn)
 
     def budget(self, probes: Probes) -> TurnBudget:
@@ -305,11 +311,9 @@ class TurnHistory:
         budget = budget_of(probes, max_turn, source)
         # Without `maxTurn`, an enforced deadline for the controllers' Leases can shorten the budget. It does
         # not apply under NOSPACE, when the controllers cannot renew their Leases anyway.
-        return (
-            budget
-            if full or max_turn is not None
-            else cap_at_controllers_deadline(budget, target.controllers)
-        )
+        if full or max_turn is not None:
+            return budget
+        return cap_at_controllers_deadline(budget, target.controllers)
 
 
 _TIMEOUT_SECONDS = 2.0

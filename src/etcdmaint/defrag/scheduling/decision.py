@@ -1,16 +1,15 @@
-"""Decides what an EtcdDefragPolicy does next, from its status, its runs, its cluster and the time.
+"""Decides what an EtcdDefragPolicy does next, from its status, its runs, its cluster and the time. Does no I/O.
 
-A policy creates *runs* (EtcdDefrag objects), as a CronJob creates Jobs: at a *tick* of its schedule, or when a
-condition in `spec.when` is met. `handlers/defrag/policy_controller.py` calls the pure function `decide`
-whenever an input has changed, and carries the decision out. A decision asks for at most one run, under a name
-that follows from its time. So a run that was just created, and one that a killed process created, are the same
-case.
+A policy creates runs (EtcdDefrag objects) as a CronJob creates Jobs: at each tick of its cron schedule, or when
+a condition in `spec.when` is met. The controller calls `decide` whenever an input has changed, and carries the
+decision out.
 
-The inputs are a `PolicyInputs`. Its `refusal` says why this operator must not act on the policy,
-`has_free_slot` that
---max-concurrent-runs lets a run begin now, and `cluster_has_unfinished_run` that the cluster has an unfinished
-run. Its `attempt` is the outcome of creating the run that the last decision asked for. `STAMP_FAILED` is the
-result if that could not be created.
+The operator can be killed between creating a run and recording it, and must neither lose nor double that run.
+So a run takes two decisions. The first asks for the run, under a name that follows from its time, and leaves
+its tick due. The controller creates the run, and passes the outcome to the second decision as `inputs.attempt`.
+Only that one moves the schedule on. After a crash in between, the same name is simply asked for again.
+
+`decide` comes first, followed by its steps, the schedule's arithmetic, the three triggers, and the conditions.
 """
 
 from __future__ import annotations
@@ -59,7 +58,10 @@ SUSPENDED: Final = "Suspended"
 MAX_SECONDS_BETWEEN_DECISIONS: Final = 60.0
 """The most seconds between two decisions, so that a corrected clock is noticed."""
 
+_SECONDS_BETWEEN_DECISIONS_WHILE_DUE: Final = 5.0
+
 START: Final = datetime(1970, 1, 1, tzinfo=UTC)
+"""Stands for the last tick of a policy that has had none."""
 
 _SCHEDULING_REASONS = ("Scheduled", PolicyResult.STAMP_FAILED)
 """The reasons of the condition Active while the schedule runs. After any other, no tick is caught up."""
@@ -67,15 +69,13 @@ _SCHEDULING_REASONS = ("Scheduled", PolicyResult.STAMP_FAILED)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PolicyDecision:
-    """What the controller must do: write `status` and `conditions`, then create `run_to_create` and delete
-    `expired_runs`.
-    """
+    """What the controller must do: write the status and conditions, then create and delete runs."""
 
     status: EtcdDefragPolicyStatus
     conditions: Mapping[PolicyCondition, Condition]
     run_to_create: NewRun | None = None
     attempt_to_report: RunAttempt | None = None
-    """The attempt to report, as a metric and an event."""
+    """A run that was created, could not be created, or was skipped. It is reported as a metric and an event."""
     expired_runs: Sequence[PolicyRun] = ()
     withdrawn_runs: Sequence[PolicyRun] = ()
     """Real runs that have not begun, while the policy allows none. They are deleted too."""
@@ -86,16 +86,9 @@ class PolicyDecision:
 
 
 def decide(inputs: PolicyInputs) -> PolicyDecision:
-    """Return the policy's next status, and at most one run to create. `inputs` has all inputs.
+    """Return the policy's next status, and at most one run to create.
 
-    A policy that is refused, suspended or has an invalid schedule creates no run. Otherwise, the triggers are
-    tried in this order, until one gives a `_Choice` that is not open: a due tick, a condition in `spec.when`,
-    and the first run of a dry-run policy.
-
-    A run takes two decisions. The first asks for it, and leaves its tick due. The second gets the outcome as
-    `inputs.attempt`, and moves the schedule on. A tick that is skipped takes only one.
-
-    `inputs.status` is the stored status, and `status` the next one, which is built here.
+    `inputs.status` is the stored status. Throughout this file, `status` is the next one, as built so far.
     """
     active_before = find_condition(inputs.status.conditions, PolicyCondition.ACTIVE)
     edited = (
@@ -103,88 +96,118 @@ def decide(inputs: PolicyInputs) -> PolicyDecision:
     )
     status = with_results(inputs, edited=edited)
     status = status.model_copy(update={"awaits_free_space": awaits_free_space(inputs) or None})
-    ticks: _Ticks | None = None
-    refusal = inputs.refusal
-    if refusal is None and inputs.policy.suspended:
-        refusal = Condition(False, SUSPENDED, withheld.suspension_message(inputs.policy))
-    if refusal is None and (schedule_spec := inputs.policy.spec.schedule) is not None:
-        try:
-            schedule = parse_schedule(schedule_spec.cron, schedule_spec.timezone)
-            ticks = _Ticks(
-                inputs, schedule, jitter(inputs.policy.metadata.uid, schedule_spec.jitter_seconds)
-            )
-        except InvalidInput as error:
-            refusal = Condition(False, "InvalidSchedule", f"spec.schedule.{error}")
-    if refusal is not None:
-        status = status.model_copy(update={"next_schedule_time": None})
-        return _build_decision(inputs, status, refusal, _Choice())
+
+    if inputs.refusal is not None:  # This operator must not act on the policy.
+        return _inactive(inputs, status, inputs.refusal)
+    if inputs.policy.suspended:
+        message = withheld.suspension_message(inputs.policy)
+        return _inactive(inputs, status, Condition(False, SUSPENDED, message))
+    try:
+        ticks = _parse_ticks(inputs)
+    except InvalidInput as error:
+        return _inactive(
+            inputs, status, Condition(False, "InvalidSchedule", f"spec.schedule.{error}")
+        )
+
     # After an edit or a suspension, the schedule starts from now, and missed ticks are dropped.
-    resumed = edited or (
+    was_inactive = (
         active_before is not None and active_before.get("reason") not in _SCHEDULING_REASONS
     )
-    due = ticks.due(status, from_now=resumed) if ticks is not None else None
+    due = ticks.due(status, from_now=edited or was_inactive) if ticks is not None else None
     status = status.model_copy(update={"next_schedule_time": due})
-    # With an attempt to report, the choice is not open, so this decision creates no further run.
-    choice = _Choice(attempt_to_report=inputs.attempt)
-    if choice.is_open and ticks is not None and due is not None and due <= inputs.now:
-        choice = _at_tick(inputs, status, ticks, due)
-    if choice.is_open:
-        choice = _on_condition(inputs, status)
-    if choice.is_open:
-        choice = _first_dry_run(inputs, status) or choice
-    run = choice.run
-    attempt = choice.attempt_to_report
-    # A tick has had its attempt, with whatever result, so the schedule moves on.
-    if attempt is not None and attempt.run.tick is not None and ticks is not None:
-        following = ticks.following(attempt.run.tick)
-        last_run = status.last_run
-        succeeded = last_run is not None and (last_run.name, last_run.phase) == (
-            attempt.run.name,
-            RunPhase.COMPLETE,
-        )
-        status = status.model_copy(
-            update={
-                "last_schedule_time": attempt.run.tick,
-                "next_schedule_time": following,
-                "unsuccessful_ticks": None if succeeded else (status.unsuccessful_ticks or 0) + 1,
-            }
-        )
-    decision = _build_decision(inputs, status, None, choice)
+
+    choice = _choose(inputs, status, ticks)
+    if choice.attempt_to_report is not None and ticks is not None:
+        status = _advance_schedule(status, ticks, choice.attempt_to_report)
+    decision = _build_decision(inputs, status, choice)
     # A killed process may have created this very run, which has finished since. If it were deleted before the
     # status records it, it would be created again.
     expired = [
-        old_run for old_run in decision.expired_runs if run is None or old_run.name != run.name
+        run for run in decision.expired_runs if choice.run is None or run.name != choice.run.name
     ]
     return replace(
         decision,
-        run_to_create=run,
-        attempt_to_report=attempt,
+        run_to_create=choice.run,
+        attempt_to_report=choice.attempt_to_report,
         waiting_for_slot_since=choice.waiting_for_slot_since,
         expired_runs=expired,
     )
 
 
+def _inactive(
+    inputs: PolicyInputs, status: EtcdDefragPolicyStatus, why_inactive: Condition
+) -> PolicyDecision:
+    """Return the decision for a policy that may create no runs at all."""
+    status = status.model_copy(update={"next_schedule_time": None})
+    return _build_decision(inputs, status, _Choice(), why_inactive=why_inactive)
+
+
+def _parse_ticks(inputs: PolicyInputs) -> _Ticks | None:
+    """Return the policy's schedule, or None if it has none. Raises InvalidInput."""
+    spec = inputs.policy.spec.schedule
+    if spec is None:
+        return None
+    return _Ticks(
+        inputs=inputs,
+        schedule=parse_schedule(spec.cron, spec.timezone),
+        jitter=jitter(inputs.policy.metadata.uid, spec.jitter_seconds),
+    )
+
+
+def _choose(inputs: PolicyInputs, status: EtcdDefragPolicyStatus, ticks: _Ticks | None) -> _Choice:
+    """Try the triggers in order: a due tick, `spec.when`, and the first run of a dry-run policy."""
+    if inputs.attempt is not None:
+        # This is the second decision for a run, which only records the outcome.
+        return _Choice(attempt_to_report=inputs.attempt)
+    due = status.next_schedule_time
+    if ticks is not None and due is not None and due <= inputs.now:
+        return _at_tick(inputs, status, ticks, due)
+    choice = _on_condition(inputs, status)
+    if choice.is_open:
+        return _first_dry_run(inputs, status) or choice
+    return choice
+
+
+def _advance_schedule(
+    status: EtcdDefragPolicyStatus, ticks: _Ticks, attempt: RunAttempt
+) -> EtcdDefragPolicyStatus:
+    """Return the status with the attempt's tick done, whether its run was created, failed or was skipped."""
+    tick = attempt.run.tick
+    if tick is None:
+        return status
+    last = status.last_run
+    succeeded = (
+        last is not None and last.name == attempt.run.name and last.phase == RunPhase.COMPLETE
+    )
+    return status.model_copy(
+        update={
+            "last_schedule_time": tick,
+            "next_schedule_time": ticks.following(tick),
+            "unsuccessful_ticks": None if succeeded else (status.unsuccessful_ticks or 0) + 1,
+        }
+    )
+
+
 @dataclass(frozen=True, slots=True)
 class _Ticks:
-    """The schedule of one policy. Each run is due at its tick plus the policy's jitter."""
+    """The schedule of one policy. With a jitter of 7 minutes, the run of the tick 03:00 is due at 03:07."""
 
-    situation: PolicyInputs
+    inputs: PolicyInputs
     schedule: Schedule
     jitter: timedelta
 
     def due(self, status: EtcdDefragPolicyStatus, *, from_now: bool) -> datetime:
         """Return when the next run is due, which may be past. `from_now` ignores the stored time."""
-        # With more jitter than before, the last tick would be due once more.
-        start = max(
-            self.situation.now - self.jitter,
-            min(status.last_schedule_time or START, self.situation.now),
-        )
+        now = self.inputs.now
+        # At 03:05, the run of 03:00 is still to come, so look for ticks after now minus the jitter. But do not
+        # look before the last tick that was handled, or raising the jitter would make it due once more.
+        last_tick = min(status.last_schedule_time or START, now)
+        start = max(now - self.jitter, last_tick)
         soonest, second = (tick + self.jitter for tick in islice(self.schedule.after(start), 2))
         due = status.next_schedule_time
         if due is None:
-            due = self.following(
-                status.last_schedule_time or self.situation.policy.metadata.creation_timestamp
-            )
+            created_at = self.inputs.policy.metadata.creation_timestamp
+            due = self.following(status.last_schedule_time or created_at)
         # A stored time beyond the next two ticks was computed by a wrong clock.
         return soonest if from_now or due > second else due
 
@@ -194,7 +217,7 @@ class _Ticks:
 
     def newest(self, due: datetime) -> datetime:
         """Return the newest tick that is due. Earlier ones that were missed get no run."""
-        return self.schedule.newest(due - self.jitter, self.situation.now - self.jitter)
+        return self.schedule.newest(due - self.jitter, self.inputs.now - self.jitter)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -208,7 +231,7 @@ class _Choice:
     attempt_to_report: RunAttempt | None = None
     waiting_for_slot_since: datetime | None = None
     reason: NoRunReason | None = None
-    """Why no run is made."""
+    """Why no run is made now, for the message of the condition Active."""
 
     @property
     def is_open(self) -> bool:
@@ -220,8 +243,8 @@ class _Choice:
         )
 
 
-def _refused(run: NewRun, result: PolicyResult, reason: NoRunReason) -> _Choice:
-    """Return the choice not to create `run`. The Event and the condition get the same words."""
+def _skipped(run: NewRun, result: PolicyResult, reason: NoRunReason) -> _Choice:
+    """Return the choice to skip a run that is due. The Event and the condition get the same words."""
     return _Choice(attempt_to_report=RunAttempt(run, result, reason.text), reason=reason)
 
 
@@ -238,19 +261,17 @@ def _at_tick(
     late = timedelta(seconds=int((inputs.now - tick - ticks.jitter).total_seconds()))
     deadline = spec.starting_deadline_seconds
     if deadline is not None and late > timedelta(seconds=deadline):
-        return _refused(run, PolicyResult.MISSED, withheld.missed(tick))
+        return _skipped(run, PolicyResult.MISSED, withheld.missed(tick))
     if wait := back_off(inputs, status):
-        return _refused(run, PolicyResult.BACKING_OFF, wait)
+        return _skipped(run, PolicyResult.BACKING_OFF, wait)
     unfinished = [own.name for own in inputs.runs if not own.phase.is_terminal]
-    # `Forbid` permits no unfinished run, and `Allow` one.
-    if len(unfinished) > (spec.concurrency_policy is ConcurrencyPolicy.ALLOW):
+    max_unfinished = 1 if spec.concurrency_policy is ConcurrencyPolicy.ALLOW else 0
+    if len(unfinished) > max_unfinished:
         message = f"No run is made, since {unfinished[0]} is not over."
         return _Choice(attempt_to_report=RunAttempt(run, PolicyResult.FORBIDDEN, message))
-    return (
-        _Choice(run=run)
-        if inputs.has_free_slot
-        else _Choice(waiting_for_slot_since=due, reason=withheld.NO_SLOT)
-    )
+    if not inputs.has_free_slot:
+        return _Choice(waiting_for_slot_since=due, reason=withheld.NO_SLOT)
+    return _Choice(run=run)
 
 
 def _on_condition(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> _Choice:
@@ -263,14 +284,12 @@ def _on_condition(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> _Choi
     # The last run lacked free space, and there is some now. A back-off would only prolong the outage.
     freed = cause is RunCause.NO_SPACE and is_space_freed(inputs, status)
     if not freed and (wait := back_off(inputs, status)):
-        return _refused(run, PolicyResult.BACKING_OFF, wait)
+        return _skipped(run, PolicyResult.BACKING_OFF, wait)
     if status.last_run is not None and status.last_run.name == name:
         return _Choice(reason=withheld.UNDECIDED)  # this minute's name is taken
-    return (
-        _Choice(run=run)
-        if inputs.has_free_slot
-        else _Choice(waiting_for_slot_since=inputs.now, reason=withheld.NO_SLOT)
-    )
+    if not inputs.has_free_slot:
+        return _Choice(waiting_for_slot_since=inputs.now, reason=withheld.NO_SLOT)
+    return _Choice(run=run)
 
 
 def _first_dry_run(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> _Choice | None:
@@ -299,29 +318,33 @@ def _first_dry_run(inputs: PolicyInputs, status: EtcdDefragPolicyStatus) -> _Cho
 
 
 def _build_decision(
-    inputs: PolicyInputs, status: EtcdDefragPolicyStatus, refusal: Condition | None, choice: _Choice
+    inputs: PolicyInputs,
+    status: EtcdDefragPolicyStatus,
+    choice: _Choice,
+    *,
+    why_inactive: Condition | None = None,
 ) -> PolicyDecision:
     """Build the conditions, the runs to delete, and the time until the next decision.
 
-    `refusal` is the condition Active of a policy that may not create runs. Unlike `situation.refusal`, it also
-    covers a suspension and an invalid schedule. Ready equals Active, except that a suspended policy is Ready.
+    `why_inactive` becomes the condition Active of a policy that may not create runs. Ready equals Active,
+    except that a suspended policy is Ready.
     """
     healthy = healthy_condition(inputs, status, choice.attempt_to_report)
-    active = refusal or active_condition(inputs, status, choice.attempt_to_report)
+    active = why_inactive or active_condition(inputs, status, choice.attempt_to_report)
     if active.status:
-        # Only the message changes. With another reason, an earlier release
-        # would take the policy for resumed, and drop a tick.
+        # Only the message says why there is no run. The condition's reason must stay, or an older operator
+        # would think after a rollback that the policy had been inactive, and drop a tick.
         message = active_message(
             inputs, status, healthy, choice.reason, makes_run=choice.run is not None
         )
         active = replace(active, message=message)
-    elif refusal is None:
+    elif why_inactive is None:  # Active is false because a run could not be created.
         active = replace(active, message=with_retry(status, active.message))
-    fault = not active.status and active.reason != SUSPENDED
-    due = status.next_schedule_time
-    seconds = MAX_SECONDS_BETWEEN_DECISIONS if due is None else (due - inputs.now).total_seconds()
-    # The policy allows no real run now, so those that have not begun are deleted.
-    stopped = inputs.refusal is None and (inputs.policy.suspended or inputs.policy.dry_run)
+    is_faulty = not active.status and active.reason != SUSPENDED
+    # A suspended or dry-run policy allows no real run, so those that have not begun are deleted.
+    forbids_real_runs = inputs.refusal is None and (
+        inputs.policy.suspended or inputs.policy.dry_run
+    )
     waiting = (
         run
         for run in inputs.runs
@@ -330,17 +353,26 @@ def _build_decision(
     return PolicyDecision(
         status=status,
         conditions={
-            PolicyCondition.READY: replace(active, status=not fault),
+            PolicyCondition.READY: replace(active, status=not is_faulty),
             PolicyCondition.ACTIVE: active,
             PolicyCondition.HEALTHY: healthy,
         },
         # Of a policy that another operator acts on, nothing is deleted.
         expired_runs=expired_runs(inputs) if inputs.refusal is None else (),
-        withdrawn_runs=tuple(waiting) if stopped else (),
-        seconds_until_next_decision=min(MAX_SECONDS_BETWEEN_DECISIONS, seconds)
-        if seconds > 0
-        else 5.0,
+        withdrawn_runs=tuple(waiting) if forbids_real_runs else (),
+        seconds_until_next_decision=_seconds_until_next_decision(
+            status.next_schedule_time, inputs.now
+        ),
     )
+
+
+def _seconds_until_next_decision(due: datetime | None, now: datetime) -> float:
+    if due is None:
+        return MAX_SECONDS_BETWEEN_DECISIONS
+    seconds_until_due = (due - now).total_seconds()
+    if seconds_until_due <= 0:
+        return _SECONDS_BETWEEN_DECISIONS_WHILE_DUE
+    return min(MAX_SECONDS_BETWEEN_DECISIONS, seconds_until_due)
 
 
 def _epoch_minutes(moment: datetime) -> int:

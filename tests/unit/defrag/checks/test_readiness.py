@@ -35,7 +35,7 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
     )
     it = MemberCheckContext(lock, turns=None)
     it.leadership.observe = observe
-    it.compactions.wait_seconds_left = AsyncMock(return_value=None)
+    it.compactions.poll = AsyncMock(return_value=None)
     it.observation, it.row = (
         with_status(1),
         Mock(outcome=MemberOutcome.PENDING, role=MemberRole.LEADER),

@@ -24,7 +24,7 @@ async def left_after(looks):
             continue
         await clock.advance(10)
         metrics = {member_id: MemberMetrics(compactions_begun=1, compactions=0 if busy else 1)}
-        left = await compactions.wait_seconds_left(Mock(metrics=metrics), member_id)
+        left = await compactions.poll(Mock(metrics=metrics), member_id)
     return left
 
 

@@ -53,7 +53,7 @@ def test_etcds_own_count_goes_before_the_size_of_the_file(
 ) -> None:
     assert (
         infer_outcome(
-            ROW, before, metrics, sizes, DefragRule(), marked=True, failure=None
+            ROW, before, metrics, sizes, DefragRule(), trust_missing_mark=True, failure=None
         ).resolution
         is resolution
     )
@@ -62,7 +62,13 @@ def test_etcds_own_count_goes_before_the_size_of_the_file(
 def test_a_file_that_has_shrunk_refutes_a_lock_that_names_nobody() -> None:
     """NOSPACE may have kept the lock from being marked, and be gone by now."""
     found = infer_outcome(
-        ROW, UNMARKED, counting(5), SHRUNK, DefragRule(all=True), marked=True, failure=None
+        ROW,
+        UNMARKED,
+        counting(5),
+        SHRUNK,
+        DefragRule(all=True),
+        trust_missing_mark=True,
+        failure=None,
     )
     assert found.resolution is Resolution.INFERRED
 
@@ -70,7 +76,9 @@ def test_a_file_that_has_shrunk_refutes_a_lock_that_names_nobody() -> None:
 def test_a_file_that_has_shrunk_counts_although_pages_are_free_again() -> None:
     """A member that was defragmented is not asked again, nor called failed."""
     again = MemberSizes(300 * MIB, 100 * MIB, None)
-    found = infer_outcome(ROW, MARKED, None, again, DefragRule(all=True), marked=True, failure=None)
+    found = infer_outcome(
+        ROW, MARKED, None, again, DefragRule(all=True), trust_missing_mark=True, failure=None
+    )
     assert found.resolution is Resolution.INFERRED
 
 
@@ -78,7 +86,7 @@ def test_a_lock_that_could_not_be_marked_proves_nothing() -> None:
     metrics = counting(0, restarted=True)
     assert (
         infer_outcome(
-            ROW, UNMARKED, metrics, FULL, DefragRule(), marked=False, failure=None
+            ROW, UNMARKED, metrics, FULL, DefragRule(), trust_missing_mark=False, failure=None
         ).resolution
         is Resolution.RESTARTED
     )
@@ -86,7 +94,13 @@ def test_a_lock_that_could_not_be_marked_proves_nothing() -> None:
 
 def test_a_restart_after_the_mark_is_seen() -> None:
     found = infer_outcome(
-        ROW, MARKED, counting(0, restarted=True), FULL, DefragRule(), marked=True, failure=None
+        ROW,
+        MARKED,
+        counting(0, restarted=True),
+        FULL,
+        DefragRule(),
+        trust_missing_mark=True,
+        failure=None,
     )
     assert found.resolution is Resolution.RESTARTED
 
