@@ -8,7 +8,7 @@ which repeats the steps in `steps.py` until the run ends. `run.py` has the input
 - May this member begin, and what is checked again at the last moment? `checks/checklist.py`.
 - Is a member worth it? `rule.py`. Which one comes next? `members.py`. How long may it take? `duration/`.
 - Where is Defragment sent? `defragment.py`. What if its answer is lost? `member/outcome.py`.
-- When is NOSPACE disarmed? `alarms.py`.
+- When is NOSPACE disarmed? `disarm_rule.py` and `alarms.py`. What is the run's result? `ending.py`.
 - What is saved and reported of a run? `record.py`, `notes.py` and `record_writer.py`.
 - When does an EtcdDefragPolicy create a run, and what does its status say? `scheduling/`.
 """

@@ -1,9 +1,10 @@
 """Predicts the obstacles that a real run would only find by writing, such as a missing role or a held lock.
 
-`RunSteps` calls this at the end of a dry run, after the checks of each member. It only reads from etcd.
+A dry run that passes every member's checks would otherwise promise a defragmentation that then fails. So it
+ends with `predict_obstacles`, which only reads from etcd, and adds what it finds to the dry run's result.
 
-*Tickets* are keys that are written in advance, and serve as the lock under NOSPACE. A *rescue* makes a full
-etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+The dry run may also be the preview of a rescue, which compacts a full etcd before it defragments and disarms
+NOSPACE. The sizes will then still change, so the predictions are fewer and are worded differently.
 """
 
 from __future__ import annotations
@@ -11,8 +12,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdmaint.defrag.alarms import why_nospace_must_stay
 from etcdmaint.defrag.checks.context import CheckContext
+from etcdmaint.defrag.disarm_rule import why_nospace_must_stay
+from etcdmaint.defrag.ending import RunFailure
 from etcdmaint.defrag.hold import find_hold
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.notes import NoteReason, RunNote
@@ -24,64 +26,80 @@ NOT_ROOT = "only an etcd user with the role root may defragment"
 
 
 async def predict_obstacles(
-    context: CheckContext, rows: Sequence[MemberRow], skipped: tuple[str, str] | None
+    context: CheckContext, rows: Sequence[MemberRow], failing_skip: RunFailure | None
 ) -> None:
-    """Add to the record what would stop the real run.
+    """Add to the dry run's result what would stop the real run.
 
-    `skipped` is the reason and message of a member whose skip would fail the run, or None.
+    `rows` has the decision for each member. `failing_skip` is set if one needs a defragmentation but would be
+    skipped, which fails a real run.
     """
-    record = context.record_writer
+    if not context.deps.request.defragment:
+        return  # The real run would only check the alarms.
+    started_by_operator = context.lock.tickets.automatic
+    if started_by_operator:
+        return  # The operator's automatic rescue finds its obstacles itself, and shows this result to nobody.
+
     is_rescue = context.deps.is_rescue
-    # The run only checks the alarms, or belongs to a rescue that quota protection has started.
-    if not context.deps.request.defragment or context.lock.tickets.automatic:
-        return  # No person reads these. An automatic rescue has its own obstacles.
+    due_ids = {row.member_id for row in rows if row.reason == WOULD_DEFRAGMENT}
+    await _check_role_and_lock(context, is_any_member_due=bool(due_ids))
+    if failing_skip:
+        if is_rescue:
+            effect = "Unless dropping history makes it small enough, the rescue skips a member"
+        else:
+            effect = "The run would skip a member that is due, and then fail"
+        _add_obstacle(context, failing_skip.reason, effect, failing_skip.message)
 
-    def add_obstacle(reason: str, what: str, why: str) -> None:
-        record.note_once(RunNote(NoteReason.OBSTACLE, f"{what}: {why}", subject=reason))
-        record.amend(obstacles={**record.state.obstacles, reason: why})
+    # A rescue compacts first, so the present sizes say nothing about its alarm.
+    if not context.observation.is_full or is_rescue or context.record_writer.state.obstacles:
+        return
+    if why_armed := _why_alarm_stays(context, due_ids):
+        text = f"By the sizes in use now, NOSPACE would stay armed after the run: {why_armed}"
+        context.record_writer.note(RunNote(NoteReason.OTHER, text))
 
-    due = {row.member_id for row in rows if row.reason == WOULD_DEFRAGMENT}
-    full = context.observation.is_full
+
+async def _check_role_and_lock(context: CheckContext, *, is_any_member_due: bool) -> None:
+    """Add an obstacle if the etcd user may not defragment, or if the run could not begin now."""
+    is_rescue = context.deps.is_rescue
     client = context.lock.client()
     try:
         await require_root(client, context.deps.timing.rpc_timeout)
-        # Quota protection leaves etcd full on purpose, because more writes could harm a member.
+        # A hold means that the operator leaves etcd full on purpose, because more writes could harm a member.
         if hold := await find_hold(context.lock, context.observation):
-            add_obstacle(hold.reason, "The run could not begin now", str(hold))
-        elif not is_rescue:  # Its plan shows the lock.
-            await context.lock.require_free(client, full=full)
+            _add_obstacle(context, hold.reason, "The run could not begin now", str(hold))
+        elif not is_rescue:  # The preview of a rescue reports a held lock itself.
+            await context.lock.require_free(client, full=context.observation.is_full)
     except (PermissionDenied, AuthenticationRequired) as error:
-        what = "The run would fail" if due else "A run would fail once a member is due"
-        add_obstacle(
-            error.reason, "The rescue would fail to defragment" if is_rescue else what, NOT_ROOT
-        )
+        if is_rescue:
+            effect = "The rescue would fail to defragment"
+        elif is_any_member_due:
+            effect = "The run would fail"
+        else:
+            effect = "A run would fail once a member is due"
+        _add_obstacle(context, error.reason, effect, NOT_ROOT)
     except LockHeld as error:
-        add_obstacle(error.reason, "The run could not begin now", str(error))
+        _add_obstacle(context, error.reason, "The run could not begin now", str(error))
     except EtcdError as error:
         text = f"The user's role or the lock could not be checked: {error}"
-        record.note(RunNote(NoteReason.OTHER, text))
-    if skipped:
-        what = "The run would skip a member that is due, and then fail"
-        if is_rescue:
-            what = "Unless dropping history makes it small enough, the rescue skips a member"
-        add_obstacle(skipped[0], what, skipped[1])
-    if (
-        full
-        and not (is_rescue or record.state.obstacles)
-        and (why_armed := _why_alarm_stays(context, due))
-    ):
-        text = f"By the sizes in use now, NOSPACE would stay armed after the run: {why_armed}"
-        record.note(RunNote(NoteReason.OTHER, text))
+        context.record_writer.note(RunNote(NoteReason.OTHER, text))
 
 
-def _why_alarm_stays(context: CheckContext, due: set[int]) -> str:
-    """Return why NOSPACE would stay armed after the `due` members are defragmented, or ""."""
+def _add_obstacle(context: CheckContext, reason: str, effect: str, cause: str) -> None:
+    """Record an obstacle twice: as a sentence for people, and under its `reason` for the calling code."""
+    record = context.record_writer
+    record.note_once(RunNote(NoteReason.OBSTACLE, f"{effect}: {cause}", subject=reason))
+    record.amend(obstacles={**record.state.obstacles, reason: cause})
+
+
+def _why_alarm_stays(context: CheckContext, due_ids: set[int]) -> str:
+    """Return why NOSPACE would stay armed after these members are defragmented, or ""."""
     observation = context.observation
     target = context.cluster_view.target
     statuses = {
         each.id: status for each in observation.members if (status := observation.status(each.id))
     }
-    shrunk = {each: replace(statuses[each], db_size=statuses[each].db_size_in_use) for each in due}
+    shrunk = {
+        each: replace(statuses[each], db_size=statuses[each].db_size_in_use) for each in due_ids
+    }
     return why_nospace_must_stay(
         observation.alarms,
         replace(observation, statuses=statuses | shrunk),

@@ -1,15 +1,14 @@
-"""Keeps runs off a full etcd while quota protection is on hold, and ends the hold once etcd accepts writes.
+"""Keeps defragmentation runs off an etcd that the operator leaves full on purpose.
 
-On *hold*, protection leaves etcd full until a person acts, because another fill would make a member's raft log
-too large for its disk or memory. A run would undo that: a defragmented member logs even the writes that it
-refuses, and a disarmed alarm lets the writer go on. A full etcd takes no put, so a hold is recorded by deleting
-most *tickets*, the keys that replace the lock under NOSPACE (`defrag/locking/tickets.py`).
+NOSPACE also protects the members: it stops a runaway client before the raft log, which no compaction shortens,
+exhausts a member's disk or memory. If letting that client fill the quota once more would be too much, the
+operator's quota protection goes on hold: it leaves etcd full until a person acts. A defragmentation would undo
+that, because a member below its quota logs even the writes that it refuses, and a disarmed alarm lets the
+client go on. So runs ask `find_hold` first.
 
-`tickets.hold_is_recorded` says that a hold is recorded, and `tickets.some_are_spent` that some were
-used since the last refill. A *fill* is all that clients can write until NOSPACE. An *overload* says which
-member lacks the disk or memory for it, and `ANY_OVERLOAD` stands for one that another process has found.
-
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+Other processes must learn of a hold, but a full etcd accepts only deletions. So a supply of keys, called
+tickets, is written in advance (`locking/tickets.py`). Deleting a few takes or releases the lock of a full etcd,
+and deleting nearly all records a hold. `end_hold` writes them again once etcd accepts writes.
 """
 
 from __future__ import annotations
@@ -44,85 +43,95 @@ HOLD_REASON: Final = "ProtectionHolds"
 def count_full_files(sizes: Collection[MemberSizes]) -> int:
     """Return how many files leave no headroom in the smallest quota. Without a quota, none does."""
     quota = smallest_quota(each.quota for each in sizes)
-    return sum(each.db_size > HEADROOM_LIMIT * quota > 0 for each in sizes)
+    if not quota:
+        return 0
+    return sum(each.db_size > HEADROOM_LIMIT * quota for each in sizes)
 
 
-def has_defragmented_a_member(
-    sizes: Collection[MemberSizes], tickets: Tickets, *, own_turns: int | None = None
-) -> bool:
-    """Under NOSPACE: return whether a rescue or run has defragmented a member, so that no hold may begin.
+def has_defragmented_a_member(sizes: Collection[MemberSizes], tickets: Tickets) -> bool:
+    """Under NOSPACE: return whether some process seems to have defragmented a member already.
 
-    Below its quota, that member logs the writes that it refuses, so a hold would not protect it. A run passes
-    `own_turns`, the members that it has defragmented while it holds a ticket. Protection passes none, and
-    infers it from spent tickets and a file with headroom.
+    The signs are that the lock was used and that a file is no longer full. It is then too late for a hold,
+    because that member already logs the writes that it refuses.
     """
-    if own_turns is not None:
-        return own_turns > 0
     return tickets.some_are_spent and count_full_files(sizes) < len(sizes)
 
 
 async def find_hold(lock: RunLock, observation: ClusterStatus) -> ClusterNotReady | None:
     """Return the error that forbids this run to defragment or disarm a full etcd, or None. Raises EtcdError.
 
-    A rescue is never stopped here. A policy's run can come before protection has decided on a hold, so it also
-    checks for itself whether the members have disk and memory for another fill.
+    A rescue, whose purpose is to end NOSPACE, is never stopped here. A run that an EtcdDefragPolicy has created
+    can come before the operator has decided on a hold, so it also checks the members' disk and memory itself.
     """
     if lock.deps.is_rescue or not observation.is_full:
         return None
+    target = lock.cluster_view.target
     client = lock.client(prefer=observation.leader)
+    sizes = sizes_for_fill(target, observation)
+    if lock.tickets.held:
+        # No new read is needed: a hold would take the lock away, which the run notices at its next renewal.
+        tickets = lock.tickets.last_read
+        is_too_late_for_hold = lock.record_writer.state.defragmented > 0
+    else:
+        tickets = await lock.tickets.read(client)
+        is_too_late_for_hold = False
+
     overload = None
-    sizes = sizes_for_fill(lock.cluster_view.target, observation)
-    holds_ticket = lock.tickets.held
-    # A holder needs no new read. A hold would take its ticket, which it notices at the next renewal.
-    tickets = lock.tickets.last_read if holds_ticket else await lock.tickets.read(client)
-    half_done = has_defragmented_a_member(
-        sizes, tickets, own_turns=lock.record_writer.state.defragmented * holds_ticket
-    )
     if tickets.hold_is_recorded:
-        overload = ANY_OVERLOAD
-    elif lock.deps.request.created_by_policy and count_full_files(sizes) and not half_done:
-        overload = await _known_overload(lock, client, observation)
+        overload = ANY_OVERLOAD  # The tickets do not say which member lacks what.
+    elif (
+        lock.deps.request.created_by_policy and count_full_files(sizes) and not is_too_late_for_hold
+    ):
+        overload = await _predict_overload(lock, client, observation)
     if overload is None:
         return None
     why = describe_overload(overload, lock.cluster_view.target.setting_names)
     return ClusterNotReady(HOLD_REASON, f"etcd is left full: {why}")
 
 
-async def _known_overload(
+async def _predict_overload(
     lock: RunLock, client: MemberClient, observation: ClusterStatus
 ) -> Overload | None:
-    """Return what a member is known to lack for another fill, or None. What is unknown stops no run."""
+    """Return which member would run out of disk or memory if clients filled the quota again, or None.
+
+    The answer depends on the size of the raft entries, which takes a read of etcd's latest changes. So the
+    worst case is tried first, and only if that does not fit is it replaced by a better estimate. A run is never
+    stopped merely because the size of a volume or of the memory is unknown.
+    """
     target = lock.cluster_view.target
     sizes = sizes_for_fill(target, observation)
     quota = smallest_quota(each.quota for each in sizes)
-    # The run drops no history, but a later compaction may.
-    in_use = min(quota, max(each.db_size_in_use for each in sizes))
-    whole = NextFill(quota, live=in_use, copy=rescue_copy_bytes(quota) - quota)
+    in_use_bytes = min(quota, max(each.db_size_in_use for each in sizes))
 
-    def first(fill: NextFill, writer: FillingWrites) -> Overload | None:
-        found = overloads(target, observation, quota, fill, writer)
+    def first_overload(fill: NextFill, *, entry_bytes: float | None) -> Overload | None:
+        found = overloads(target, observation, quota, fill, FillingWrites(entry_bytes))
         return next((each for each in found if not each.size_is_unknown), None)
 
-    # The latest changes are read only if entries of an unknown size would not fit.
-    if first(whole, FillingWrites()) is None:
+    # The run drops no history, but a later compaction may, so clients may get to write a whole quota.
+    whole_quota = NextFill(writes=quota, live=in_use_bytes, copy=rescue_copy_bytes(quota) - quota)
+    if first_overload(whole_quota, entry_bytes=None) is None:
         return None
-    if lock.deps.read_raft_entry_bytes and (entry := await lock.deps.read_raft_entry_bytes(client)):
-        return first(whole, FillingWrites(entry))
+
+    read_entry_bytes = lock.deps.read_raft_entry_bytes
+    entry_bytes = await read_entry_bytes(client) if read_entry_bytes else None
+    if entry_bytes:
+        return first_overload(whole_quota, entry_bytes=entry_bytes)
     if not is_raft_log_size_known(target, observation):
-        return None
-    # No history is left to drop, so what is in use is live.
-    return first(NextFill.after_rescue(quota, in_use), FillingWrites())
+        return None  # Neither the entries nor the log can be measured, so nothing confirms the worst case.
+    # No recent change could be read, so no history is left to drop. All that is in use then stays, and clients
+    # can write only the rest of the quota.
+    return first_overload(NextFill.after_rescue(quota, in_use_bytes), entry_bytes=None)
 
 
 async def end_hold(lock: RunLock, client: MemberClient, observation: ClusterStatus) -> None:
-    """Replace the spent tickets, or they would restrict runs in the next outage. etcd must accept writes.
+    """Write the deleted tickets again, because their lack would restrict runs in the next outage.
 
-    An automatic rescue leaves that to its healer.
+    Call this only when etcd accepts writes.
     """
-    tickets = lock.tickets
-    is_due = tickets.last_read.some_are_spent and not tickets.automatic
-    if is_due and all(
-        map(has_room_for_tickets, answering_sizes(lock.cluster_view.target, observation))
-    ):
+    # If the operator's automatic rescue has started this run, it writes the tickets itself.
+    if lock.tickets.automatic or not lock.tickets.last_read.some_are_spent:
+        return
+    sizes = answering_sizes(lock.cluster_view.target, observation)
+    if all(has_room_for_tickets(each) for each in sizes):
         with suppress(EtcdError):
             await replace_spent_tickets(client, timeout=lock.deps.timing.rpc_timeout)

@@ -1,10 +1,9 @@
-"""Tracks the members that come and go during the rescue of a full etcd, and says which it may leave out.
+"""Tracks the members that come and go while a full etcd is rescued, and says which need not be waited for.
 
-A liveness probe on /health restarts the members of a full etcd one after another, so a moment at which all
+A rescue compacts, defragments each member, and disarms NOSPACE. Normally all members must answer for that. But
+a liveness probe on /health restarts the members of a full etcd one after another, so a moment at which all
 answer may never come. The rescue therefore goes on without a member that has answered earlier and is now down.
-One that has never answered is not left out here: only a person can accept that.
-
-A *rescue* compacts, defragments each member (its *turn*), and disarms NOSPACE.
+One that has never answered is not left out here, because only a person can accept that.
 """
 
 from __future__ import annotations
@@ -47,10 +46,13 @@ def is_connected_to_peers(observation: ClusterStatus, member_id: int) -> bool | 
 
 
 class MemberPresence:
-    """What one rescue knows of its members. Times are monotonic seconds.
+    """What a rescue remembers of the members across its attempts. Times are monotonic seconds.
 
-    `patience` is how long a member that stops answering is expected back. The others' defragmentations wait for
-    `grace`, or for `patience` if that is less, from when the first member went or came back.
+    Two waits are timed here:
+
+    - A member that stops answering may only be restarting, so it is expected back for `patience` seconds.
+    - No member is left out for `grace` seconds after the first member of this outage went or came back.
+      That wait is not started again by later restarts, and it never lasts longer than `patience`.
     """
 
     def __init__(self, clock: Clock, patience: float, *, grace: float = math.inf) -> None:
@@ -61,27 +63,27 @@ class MemberPresence:
         self.disarmed_without: dict[int, float] = {}
         """The members that did not answer when NOSPACE was disarmed, and when that was."""
         self.cut_off: set[int] = set()
-        """The members that have armed NOSPACE again. They run, and only this client cannot reach them."""
+        """The members that do not answer this client but must be running, because they armed NOSPACE again."""
         self.blocked_by_backup: set[int] = set()
         """The members that have never answered, and stream a backup. That can block them for ever."""
         self.changed_at = -math.inf
         """When a member last went, came back or restarted."""
         self.largest_db_size = 0
+        """The largest file seen so far. It stands in for an unknown quota after the files have shrunk."""
         self.data_compared_at = -math.inf
-        """When the data of all members last passed a thorough comparison, unless one has changed since."""
-        self._patience = patience
-        self._grace = min(grace, patience)
+        """When the caller last found the members' data equal. It is reset whenever `changed_at` is set."""
+        self._expected_back_seconds = patience
+        self._wait_for_all_seconds = min(grace, patience)
         self._clock = clock
         self._silent_since: dict[int, float] = {}
         """Since when each member has not answered. It is -inf for one that never has."""
-        self._first_missed = math.inf
-        """When a member first went or came back in this outage."""
+        self._first_change_at = math.inf
+        """When a member first went or came back in this outage. It is inf until one has."""
 
     def is_harmed_by_turn(self, member_id: int) -> bool:
         """Return whether defragmenting restarts this member: a time limit explains it, or it happened twice."""
         restart = self.restarts.get(member_id)
-        # A restart is `restart_is_unexplained` if no time limit was near, so that it may have had
-        # another cause.
+        # A single restart that no time limit explains may have had another cause.
         return restart is not None and (
             restart.restart_is_repeated or not restart.restart_is_unexplained
         )
@@ -94,37 +96,50 @@ class MemberPresence:
     def record_statuses(self, statuses: Mapping[int, MemberStatus | EtcdError]) -> None:
         """Record the status or the error of each member. `statuses` must cover the whole member list."""
         now = self._clock.monotonic()
-        silent_before = self._silent_since
-        removed = self.last_statuses.keys() - statuses.keys()
-        self.last_statuses = {
-            member_id: status
-            for member_id, answer in statuses.items()
-            if (
-                status := self.last_statuses.get(member_id)
-                if isinstance(answer, EtcdError)
-                else answer
-            )
-        }
-        self.largest_db_size = max(
-            [self.largest_db_size, *(s.db_size for s in self.last_statuses.values())]
-        )
-        self._silent_since = {
-            member_id: silent_before.get(
-                member_id, now if member_id in self.last_statuses else -math.inf
-            )
-            for member_id, answer in statuses.items()
-            if isinstance(answer, EtcdError)
-        }
-        self.cut_off &= self._silent_since.keys()
-        for member_id in self.disarmed_without.keys() - self._silent_since.keys():
+        previous_statuses = self.last_statuses
+        previously_silent = self._silent_since
+        self.last_statuses = {}
+        self._silent_since = {}
+        for member_id, answer in statuses.items():
+            if not isinstance(answer, EtcdError):
+                self.last_statuses[member_id] = answer
+            elif member_id in previous_statuses:
+                self.last_statuses[member_id] = previous_statuses[member_id]
+                self._silent_since[member_id] = previously_silent.get(member_id, now)
+            else:
+                self._silent_since[member_id] = previously_silent.get(member_id, -math.inf)
+        for status in self.last_statuses.values():
+            self.largest_db_size = max(self.largest_db_size, status.db_size)
+
+        # These two are only about members that do not answer.
+        silent = self._silent_since.keys()
+        self.cut_off &= silent
+        for member_id in self.disarmed_without.keys() - silent:
             del self.disarmed_without[member_id]
-        # A change: a member that has answered at some time was removed, has gone, or has come back.
-        if removed or self.last_statuses.keys() & (
-            silent_before.keys() ^ self._silent_since.keys()
-        ):
+
+        removed = previous_statuses.keys() - statuses.keys()
+        gone = (silent - previously_silent.keys()) & self.last_statuses.keys()
+        returned = (previously_silent.keys() - silent) & self.last_statuses.keys()
+        if removed or gone or returned:
             self.changed_at = now
             self.data_compared_at = -math.inf
-            self._first_missed = min(now, self._first_missed)
+            self._first_change_at = min(now, self._first_change_at)
+
+    def record_disarming(
+        self, *, unreachable_ids: set[int], armed_before: set[int], armed_again: set[int]
+    ) -> set[int]:
+        """Record that NOSPACE was disarmed while some members did not answer. Return the new `cut_off`.
+
+        `armed_again` are those of them that raised the alarm at a test write right afterwards. A file just
+        below the quota passes that test, and raises the alarm only at a client's larger write. So a member
+        also counts if it was unreachable at the previous disarming too, and has had the alarm again since.
+        """
+        armed_since_last_time = unreachable_ids & armed_before & self.disarmed_without.keys()
+        self.cut_off = armed_again | armed_since_last_time
+        self.disarmed_without = dict.fromkeys(
+            unreachable_ids - armed_again, self._clock.monotonic()
+        )
+        return self.cut_off
 
     def note_backups(self, observation: ClusterStatus) -> None:
         """Update `blocked_by_backup` from the members' metrics. Call `record_statuses` first."""
@@ -135,13 +150,16 @@ class MemberPresence:
         }
 
     def note_writes(self) -> None:
-        """Record that etcd accepts writes. After `patience` seconds of that, the next alarm is a new outage."""
-        cutoff = self._clock.monotonic() - self._patience
+        """Record that etcd accepts writes, and forget a disarming that has lasted for `patience` seconds.
+
+        An alarm after that time is a new outage, and is not blamed on the members that were unreachable.
+        """
+        cutoff = self._clock.monotonic() - self._expected_back_seconds
         self.disarmed_without = {i: at for i, at in self.disarmed_without.items() if at > cutoff}
         self.cut_off &= self.disarmed_without.keys()
         if not self._silent_since:
-            # The next outage gets a new `grace`, unless a member is still gone: that one has had its time.
-            self._first_missed = math.inf
+            # All members answer, so the next outage begins with a new wait of `grace` seconds.
+            self._first_change_at = math.inf
 
     def note_turn(self, turn: PastTurn) -> None:
         """Record a finished defragmentation. One without a restart clears the member's earlier restart."""
@@ -153,7 +171,7 @@ class MemberPresence:
 
     def members_to_leave_out(self, statuses: Mapping[int, MemberStatus | EtcdError]) -> set[str]:
         """Return the hexadecimal IDs of the down members without which the others may be defragmented."""
-        if self._clock.monotonic() - self._first_missed < self._grace:
+        if self._clock.monotonic() - self._first_change_at < self._wait_for_all_seconds:
             return set()
         return {
             format_id(member_id)
@@ -165,9 +183,7 @@ class MemberPresence:
 
     def status_if_expected_back(self, member_id: int) -> MemberStatus | None:
         """Return the last status of a member that has stopped answering and may soon be back, else None."""
-        since = self._silent_since.get(member_id, -math.inf)
-        return (
-            self.last_statuses.get(member_id)
-            if self._clock.monotonic() - since < self._patience
-            else None
-        )
+        silent_seconds = self._clock.monotonic() - self._silent_since.get(member_id, -math.inf)
+        if silent_seconds < self._expected_back_seconds:
+            return self.last_statuses.get(member_id)
+        return None

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdmaint.api.vocabulary import EventSeverity
-from etcdmaint.defrag import alarms
 from etcdmaint.defrag.alarm_warning import NoSpaceBlocker, NoSpaceLeftArmed, alarm_warning
+from etcdmaint.defrag.disarm_rule import find_obstacles
 from etcdmaint.defrag.locking.tickets import HOLD_BELOW_TICKETS
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import KubeError, MemberUnreachable
@@ -133,7 +133,7 @@ def test_what_a_member_says_at_the_end_decides_the_step(third, learner, step):
         statuses={**observation().statuses, 3: third},
     )
     quotas = dict.fromkeys((1, 2, 3), 1000 * MIB)
-    (found,) = alarms._obstacles((), seen, quotas, "", 0, HEADROOM_LIMIT)
+    (found,) = find_obstacles((), seen, quotas, "", 0, HEADROOM_LIMIT)
     assert step in alarm_warning(NoSpaceLeftArmed(found.cause, found.text), REFERENCE)
 
 
@@ -187,7 +187,7 @@ def test_an_unsafe_release_names_the_upgrade_and_then_the_whole_override(scene, 
     """The annotation replaces one that allows another member's release."""
     scene.world.members[1].version = "3.5.4"
     scene.world.members[2].version = "3.5.5"
-    told = scene.run(waits_for_room=of_policy, allow_unsafe_version="3.5.4").state.message
+    told = scene.run(created_by_policy=of_policy, allow_unsafe_version="3.5.4").state.message
     parts = "Upgrade etcd", "risk of losing data", "allow-unsafe-version=3.5.4,3.5.5 ", f"{where};"
     places = [told.index(part) for part in parts]
     assert places == sorted(places)

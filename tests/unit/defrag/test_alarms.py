@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from etcdmaint.defrag.alarms import why_nospace_must_stay
+from etcdmaint.defrag.disarm_rule import why_nospace_must_stay
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import Alarm, AlarmKind

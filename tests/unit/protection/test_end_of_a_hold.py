@@ -14,7 +14,7 @@ from tests.unit.defrag.pretended import MIB, QUOTA, Fault, timeless
 
 from .protected import BOTH, Protected, fill, on_volume, with_log, with_tickets
 
-POLICY = {"unattended": True, "waits_for_room": True}
+POLICY = {"unattended": True, "created_by_policy": True}
 
 
 @pytest.fixture

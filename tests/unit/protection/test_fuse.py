@@ -209,7 +209,7 @@ def test_a_hold_names_the_writer_and_outlasts_the_log_and_the_process(scene):
     assert not {"defragment", "disarm", "compact"} & set(scene.writes)
 
 
-POLICY = {"unattended": True, "waits_for_room": True}
+POLICY = {"unattended": True, "created_by_policy": True}
 
 
 @pytest.mark.parametrize("asked", [POLICY, {"unattended": True}, {}])

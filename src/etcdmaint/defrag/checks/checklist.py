@@ -1,24 +1,19 @@
-"""Lists every check of a defragmentation run in its order. The first whose verdict is not GO decides.
+"""Lists the safety checks of a defragmentation run, in the order in which they are made.
 
-The comment beside a check says what happens if it does not pass. A member is *due* if it needs and can take a
-defragmentation, and *ready* if this is a good moment. `Admission`, `RunSteps` and `Defragmenter` run
-the lists. A dry run, which the rescue's plan and the advice of `diagnose` also use, takes BEFORE_RUN and
-`check_member`.
+A member serves no requests while it is defragmented, so a bad moment can cost the quorum or fill the disk, and
+the cluster can change while a run goes on. A run therefore checks at four points, and the lists below follow
+that order:
 
-Some checks set fields of the context for later ones, and must stay before them:
+1. Once before it takes the lock: BEFORE_RUN.
+2. Before it chooses each member: BEFORE_MEMBER, then WITH_SLOT.
+3. For the chosen member: `check_member`, which runs MEMBER_IS_DUE and MEMBER_IS_READY.
+4. Right before a call that changes the member: BEFORE_MOVE_LEADER or BEFORE_DEFRAGMENT.
 
-- `healthy` sets `seen`, the members' answers, which nearly every later check reads.
-- `selected_by_rule` puts the member's role and sizes into `row`. Each skip is written there too.
-- `read_earlier_turns` sets `earlier_turns`, for `room_beside_leftover` and `within_time_limit`.
-- `within_time_limit` sets `expected_defrag_seconds`.
-  From that and `row`, `sizes_are_current` sets `inputs` for READY.
-- `leadership_may_move` must stay last: `run_checks` keeps only the last result's `move_leader`.
+A list stops at the first check that does not pass, and the comment beside a check says what the run then does.
+A dry run makes only the checks of points 1 and 3.
 
-One `MemberCheckContext` serves all members of a run.
-A field that is read before it is set has the last member's value.
-
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE. *Tickets* are
-keys that are written in advance, and serve as the lock under NOSPACE.
+The checks of a run share one context object, which is not cleared between members. A check that stores
+something there for later ones is marked with "sets", and must stay before them.
 """
 
 from etcdmaint.defrag.checks import cluster, duration, last_moment, member
@@ -34,88 +29,98 @@ from etcdmaint.defrag.checks.result import RunCheckResult, Verdict
 from etcdmaint.defrag.record import MemberRow
 
 HEALTH_CHECKS: Checks[CheckContext] = (
-    cluster.not_paused,  # or wait
-    cluster.healthy,  # or wait: no leader, or a member is silent, corrupt, busy or behind
-    cluster.same_data,  # or wait
-    cluster.safe_release,  # or fail
-    cluster.protection_not_on_hold,  # or wait
-    cluster.record_passed_check,  # never refuses; `is_outdated` counts from here
+    cluster.not_paused,  # waits
+    # Sets `observation`, the members' answers, which nearly every later check reads.
+    cluster.healthy,  # waits if there is no leader, or a member is silent, corrupt, busy or behind
+    cluster.same_data,  # waits
+    cluster.safe_release,  # fails on an etcd release whose defragmentation can lose data
+    cluster.protection_not_on_hold,  # waits while the operator leaves etcd full on purpose
+    cluster.record_passed_check,  # always passes; sets the time for `last_moment.is_outdated`
 )
-HEALTH_AND_EXCLUSIVITY = (*HEALTH_CHECKS, cluster.no_other_defragmenter)  # or fail
+HEALTH_AND_EXCLUSIVITY = (
+    *HEALTH_CHECKS,
+    cluster.no_other_defragmenter,  # fails
+)
 
-# A run then takes the lock, and passes HEALTH_AND_EXCLUSIVITY again.
-# One that is resumed goes on with BEFORE_MEMBER.
+# After these, the run takes the lock and passes HEALTH_AND_EXCLUSIVITY again. A resumed run skips them.
 BEFORE_RUN = (
     *HEALTH_AND_EXCLUSIVITY,
-    cluster.room_for_run,
-    cluster.time_for_run,
-)  # or wait; or fail
-# A run that has given its concurrency slot up then asks for one, and passes these again until it has one.
+    cluster.room_for_run,  # waits while the clients' writes might fill etcd
+    cluster.time_for_run,  # fails if the deadline is too near
+)
 BEFORE_MEMBER = (
-    cluster.pause_without_lock,  # never refuses; first, so that two runs choose by the same sizes
-    cluster.caught_up,  # or wait
+    # A full etcd may be impossible to lock. This then sleeps for a random time, so that one of two competing
+    # runs goes first. It must come before the health check, so that the other sees what the first has done.
+    cluster.pause_without_lock,  # always passes
+    cluster.caught_up,  # waits until the voters have caught up after the last defragmentation
     *HEALTH_AND_EXCLUSIVITY,
-    cluster.metrics_were_read,  # or wait
+    cluster.metrics_were_read,  # waits
 )
-# A run then waits for a member that warms its page cache (`CacheWarmup`), and chooses a member.
-# It skips one that is accepted as down, and fails if one was removed.
-WITH_SLOT: Checks[CheckContext] = (cluster.before_deadline,)  # or fail
-# A run that has released the lock during a wait takes it again after these.
-# One that lacked room passes HEALTH and `quota.check_writes`.
-BEFORE_RETURN = (cluster.caught_up, *HEALTH_CHECKS)  # or wait; or fail
+# The operator lets only so many runs work at once. This is checked when the run has one of those slots.
+WITH_SLOT: Checks[CheckContext] = (cluster.before_deadline,)  # fails
+# A run that has released the lock during a wait passes these before it takes the lock again.
+BEFORE_RETURN = (cluster.caught_up, *HEALTH_CHECKS)
 
+# Does the member need a defragmentation, and can it take one? If not, it is skipped.
 MEMBER_IS_DUE: Checks[MemberCheckContext] = (
-    member.selected_by_rule,  # or skip; also a learner, and a Pod that has restarted often
-    member.defragmentation_wanted,  # or skip
-    member.room_on_disk,  # or skip
-    member.room_in_quota,  # or skip
-    member.read_earlier_turns,  # never refuses
-    member.room_beside_leftover,  # or skip
-    duration.within_time_limit,  # or skip
+    # Sets the member's role and sizes in `row`.
+    member.selected_by_rule,  # also skips a learner, and a Pod that has restarted often
+    member.defragmentation_wanted,
+    member.room_on_disk,
+    member.room_in_quota,
+    member.read_earlier_turns,  # always passes; sets `earlier_turns` for the next two
+    member.room_beside_leftover,
+    duration.within_time_limit,  # sets `expected_defrag_seconds`
 )
-# Each of these waits also ends when waiting would endanger the quota more than going on. A dry run never waits.
+# Is this a good moment? Each wait also ends when it would endanger the quota more than going on.
+# A dry run never waits.
 MEMBER_IS_READY: Checks[MemberCheckContext] = (
-    member.sizes_are_current,  # or choose again: its compaction has just ended
-    member.room_for_writes,  # or wait without the lock; a person's run warns
-    member.not_compacting,  # or wait
-    member.no_uncounted_backup,  # or wait; `healthy` finds one that /metrics counts
-    member.leadership_may_move,  # or wait or skip; a person's run warns
+    # Sets `quota_inputs` for the others, from `row` and `expected_defrag_seconds`.
+    member.sizes_are_current,  # chooses a member again if a compaction has just ended
+    member.room_for_writes,  # waits without the lock; a person's run only warns
+    member.not_compacting,  # waits
+    member.no_uncounted_backup,  # waits for a backup that /metrics does not show
+    # Must stay last, because `run_checks` keeps only the last result's `move_leader`.
+    member.leadership_may_move,  # waits or skips; a person's run only warns
 )
 
-# Checked again at the last moment. Each call also checks the operator's Lease and a ticket's age as it is sent.
+# The checks above can take long, so the health check is repeated here if it has become too old.
 BEFORE_MOVE_LEADER: Checks[PendingCall] = (
-    last_moment.not_stopped,  # or stop
+    last_moment.not_stopped,  # stops the run
     only_if(last_moment.is_outdated, *HEALTH_AND_EXCLUSIVITY),
-    last_moment.still_leads,  # or choose again; `LeaderTransfers.move` then checks the lock
+    last_moment.still_leads,  # chooses a member again
 )
 BEFORE_DEFRAGMENT: Checks[PendingCall] = (
-    last_moment.not_stopped,  # or stop
+    last_moment.not_stopped,  # stops the run
     only_if(
         last_moment.is_outdated_or_unlocked,
         last_moment.try_lock,
         *HEALTH_AND_EXCLUSIVITY,
         cluster.metrics_were_read,
     ),
-    last_moment.same_role,  # or choose again: it was elected, or removed
-    last_moment.time_for_member,  # or fail
-    last_moment.lock_names_member,  # or fail: the lock is lost
+    last_moment.same_role,  # chooses a member again if this one was elected or removed
+    last_moment.time_for_member,  # fails
+    last_moment.lock_names_member,  # fails if the lock is lost
 )
 
 
 async def check_member(candidate: MemberCheckContext, row: MemberRow) -> RunCheckResult:
-    """Run DUE and READY for one member, record the warnings, and return the deciding result.
+    """Decide whether one member is defragmented now, later or not at all, and record the warnings.
+
+    A wait takes precedence over a skip for the member's sizes. For example, a member with few free pages may
+    have many once a running compaction ends, so it is judged again after that wait.
 
     Afterwards, `candidate.row` has the member's sizes, and its outcome if it is skipped.
     """
     candidate.row = row
     candidate.expected_defrag_seconds = 0.0
-    due = await run_checks(MEMBER_IS_DUE, candidate)
-    if not member.may_become_due(candidate):
-        return due
-    # A member that is skipped for its sizes also waits for a running compaction, which changes them.
-    ready = await run_checks(MEMBER_IS_READY, candidate)
-    if ready.verdict is Verdict.WAIT:
-        return ready
-    for warning in ready.warnings:
+    due_result = await run_checks(MEMBER_IS_DUE, candidate)
+    is_skipped_for_good = not member.may_become_due(candidate)
+    if is_skipped_for_good:
+        return due_result
+    ready_result = await run_checks(MEMBER_IS_READY, candidate)
+    if ready_result.verdict is Verdict.WAIT:
+        return ready_result
+    for warning in ready_result.warnings:
         candidate.record_writer.warn(warning)
-    return ready if due.verdict is Verdict.GO else due
+    return ready_result if due_result.verdict is Verdict.GO else due_result

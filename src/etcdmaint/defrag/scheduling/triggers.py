@@ -210,7 +210,7 @@ def _would_disarm(inputs: PolicyInputs) -> bool:
         sizes = _sizes(member)
         is_selected = member.role is not MemberRole.LEARNER and _selects(rule, sizes)
         size_after_run = sizes.db_size_in_use if is_selected else sizes.db_size
-        # As in `alarms.why_nospace_must_stay`: 90 % of the quota, or without one, half of the largest file.
+        # As in `disarm_rule.py`: 90 % of the quota, or without one, half of the largest file.
         limit = HEADROOM_LIMIT * sizes.quota if sizes.quota else Fraction(largest_db_size, 2)
         if size_after_run > limit:
             return False

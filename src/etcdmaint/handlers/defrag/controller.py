@@ -294,7 +294,7 @@ class DefragController(Controller[DeferrableObject]):
             age_seconds=deps.api.age_seconds(tracked.obj),
             unattended=True,
             # A policy's run waits while the writes during a defragmentation may fill etcd.
-            waits_for_room=bool(owner_policy_uid(tracked.obj)),
+            created_by_policy=bool(owner_policy_uid(tracked.obj)),
         )
         cluster_key = (tracked.ref.namespace, cluster.name, cluster.kind)
         report_probes_unknown = None

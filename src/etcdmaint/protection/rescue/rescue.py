@@ -28,6 +28,7 @@ from typing import Any, TypeVar
 from etcdmaint.api.vocabulary import MemberOutcome, MemberRole
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.cluster.view import PAUSED, ClusterConnection, Connect
+from etcdmaint.defrag.ending import failed_only_by_skips
 from etcdmaint.defrag.locking.lock import (
     blocking_lock_value,
     format_holder,
@@ -42,7 +43,6 @@ from etcdmaint.defrag.record import MemberRow, RunOutcome, RunOver, RunResult
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.runner import Runner
-from etcdmaint.defrag.steps import failed_only_by_skips
 from etcdmaint.errors import (
     EtcdError,
     EtcdmaintError,

@@ -47,7 +47,7 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, waits_un
     return timeless(main()), began, waits
 
 
-@pytest.mark.parametrize("flag", [{"waits_for_room": True}, {"waits_until": 9999}])
+@pytest.mark.parametrize("flag", [{"created_by_policy": True}, {"waits_until": 9999}])
 def test_a_run_of_a_policy_or_a_migration_waits_for_the_end_of_a_burst_without_the_lock(flag):
     state, began, waits = play(burst=(0, 600), **flag)
     assert (state.defragmented, waits) == (3, {(RunPhase.PENDING, "WriteBurst")})
@@ -61,13 +61,13 @@ def test_a_person_can_end_the_wait_of_a_migration_whose_burst_lasts():
 
 
 def test_it_begins_no_further_member_once_a_burst_has_begun():
-    state, began, waits = play(burst=(10, 600), waits_for_room=True)
+    state, began, waits = play(burst=(10, 600), created_by_policy=True)
     assert (state.defragmented, waits) == (3, {(RunPhase.RUNNING, "WriteBurst")})
     assert began[0] < 10 < 600 <= began[1]
 
 
 def test_it_waits_no_longer_than_its_deadline():
-    state, began, _ = play(burst=(0, 10**6), waits_for_room=True)
+    state, began, _ = play(burst=(0, 10**6), created_by_policy=True)
     assert (state.reason, began) == ("DeadlineExceeded", [])
     assert "a burst of writes may need an early compaction" in state.message
 
@@ -75,7 +75,7 @@ def test_it_waits_no_longer_than_its_deadline():
 @pytest.mark.parametrize(("rate", "waited"), [(13, False), (16, True)])
 def test_it_waits_while_the_writes_of_a_minute_do_not_fit(rate, waited):
     """848 MiB are free."""
-    state, began, waits = play(rate=rate, waits_for_room=True)
+    state, began, waits = play(rate=rate, created_by_policy=True)
     assert (state.defragmented, began[0] > 600) == (3, waited)
     assert {reason for _, reason in waits} == ({"NoRoomForWrites"} if waited else set())
 
@@ -85,7 +85,7 @@ def test_it_waits_while_the_writes_of_a_minute_do_not_fit(rate, waited):
     [{"nospace": True}, {"dry_run": True}, {"rule": DefragRule(free_space_above=1000 * MIB)}],
 )
 def test_it_does_not_wait_if_etcd_is_full_or_no_member_would_be_touched(scene):
-    state, _, waits = play(rate=100, burst=(0, 600), waits_for_room=True, **scene)
+    state, _, waits = play(rate=100, burst=(0, 600), created_by_policy=True, **scene)
     assert (state.phase, waits) == (RunPhase.COMPLETE, set())
 
 
@@ -103,7 +103,7 @@ def test_a_persons_run_goes_past_a_policys_run_that_waits_between_two_members():
         world, queue = World([30.0] * 3), RunQueue()
         process, person = Process(world, "1"), Rival(world, "1")
         deps = replace(
-            process.dependencies(waits_for_room=True), is_in_write_burst=lambda: 10 < now() < 600
+            process.dependencies(created_by_policy=True), is_in_write_burst=lambda: 10 < now() < 600
         )
         waiting = asyncio.create_task(Runner(deps, queue=queue, connect=process.connect).run())
         await asyncio.sleep(100)
@@ -128,7 +128,7 @@ def watch(page, *, burst=False):
         process = Process(world, "1", cluster=Changing)
         process.on_turn = lambda turn: turn.row.in_flight and began.append(now())
         deps = replace(
-            process.dependencies(waits_for_room=True),
+            process.dependencies(created_by_policy=True),
             is_in_write_burst=lambda: burst and now() < 100,
         )
         await Runner(deps, connect=process.connect).run()

@@ -107,7 +107,7 @@ def test_a_policy_does_not_wait_for_the_keys_that_its_first_attempt_has_prolonge
         )
 
     monkeypatch.setattr(LeaseSampler, "sample", sample)
-    assert scene.run(RETURNS, waits_for_room=True).state.defragmented == 3
+    assert scene.run(RETURNS, created_by_policy=True).state.defragmented == 3
     assert (scene.targets, scene.in_place) == ([2, 3], False)
     assert [ttl for ttl, _ in scene.world.leases.values()].count(3603) == 1
 

@@ -60,7 +60,7 @@ async def test_every_run_is_unattended_and_only_that_of_a_policy_waits_for_room(
     house.over.set()
     async with house.running():
         await settle()
-    assert [(each.unattended, each.waits_for_room) for each in requests] == [(True, of_policy)]
+    assert [(each.unattended, each.created_by_policy) for each in requests] == [(True, of_policy)]
 
 
 async def test_a_process_that_has_lost_its_lease_adds_no_finalizer() -> None:

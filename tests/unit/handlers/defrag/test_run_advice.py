@@ -86,7 +86,7 @@ def test_the_leader_transfer_is_changed_where_the_run_came_from(run, source, mon
         return LeaseSample(tuple(flow), 60)
 
     monkeypatch.setattr(LeaseSampler, "sample", more_events_than_fit_twice)
-    text = status_text(run, waits_for_room=run is OF_POLICY, dry_run=True)
+    text = status_text(run, created_by_policy=run is OF_POLICY, dry_run=True)
     assert f"in place, set spec.leaderTransfer of {source} to Auto" in text
 
 
