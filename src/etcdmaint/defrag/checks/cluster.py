@@ -1,19 +1,17 @@
-"""The checks of the whole cluster, which a run passes before it begins and before each member.
+"""Checks that the whole cluster can do without one member, before a run begins and before each member.
 
-`checklist.py` has their order. Each returns GO, or a verdict that makes the run wait or fail.
+A member answers no request while it is defragmented, so etcd can lose its quorum if another member is down,
+behind, or being defragmented by someone else. A run, which is one pass over the members, therefore repeats
+most of these checks. Each returns GO, or a result that makes the run wait or fail.
 
-`context.observation` has the members' answers. `request.unattended` is true for an EtcdDefrag, as opposed to a
-command, and `request.of_policy` if an EtcdDefragPolicy has created it. A member is *due* if the run's rule
-selects it.
-
-A *run* is one pass of defragmentation over the members. `context.cluster_view` asks the cluster and
-remembers the answers, `context.record_writer` has the run's progress, and `context.deps` its request, clock and
-time limits.
+The checks cover the cluster's health, then other clients that defragment, and last the quota and the deadline.
+`checklist.py` calls them in order: `not_paused` connects, and `healthy` fetches the status for the later ones.
 """
 
 from __future__ import annotations
 
 import random
+from datetime import datetime
 
 from etcdmaint.api.names import ALLOW_UNSAFE_VERSION_ANNOTATION
 from etcdmaint.api.vocabulary import EventSeverity, MemberOutcome
@@ -33,7 +31,10 @@ from etcdmaint.health.versions import find_hazards, refused_releases
 
 
 async def not_paused(context: CheckContext) -> RunCheckResult:
-    """Connect to the cluster. Wait while it is not ready, or an annotation pauses the run."""
+    """Read the cluster's settings again and connect to it. Wait if it is paused or not ready.
+
+    Connecting is what detects a pause: it raises ClusterNotReady if the pause annotation is set.
+    """
     try:
         await context.cluster_view.connect_to_current_target()
     except ClusterNotReady as error:
@@ -56,12 +57,12 @@ async def same_data(context: CheckContext) -> RunCheckResult:
 
     A thorough comparison delays writes, so one that has passed is repeated only after a minute.
     """
-    # `require_same_data` sets `data_compared_at` whenever a thorough comparison passes.
+    view = context.cluster_view
     began = context.deps.clock.monotonic()
+    seconds_since_thorough = began - view.data_compared_at
     try:
-        await context.cluster_view.require_same_data(
-            context.observation,
-            thorough=began - context.cluster_view.data_compared_at > RECOUNT_AFTER_SECONDS,
+        await view.require_same_data(
+            context.observation, thorough=seconds_since_thorough > RECOUNT_AFTER_SECONDS
         )
     except MembersDiffer as error:
         return wait(error)
@@ -71,36 +72,37 @@ async def same_data(context: CheckContext) -> RunCheckResult:
 
 
 def metrics_were_read(context: CheckContext) -> RunCheckResult:
-    """Wait for a few more tries if a member's /metrics were readable, and have now timed out."""
-    # `members_to_retry` counts this try. It returns no member after the last try, under an alarm, or
-    # in a rescue of a full etcd. The run then goes on without those metrics.
-    late = context.cluster_view.metrics_retries.members_to_retry(
-        context.observation, context.cluster_view.target.access.memory.metrics_endpoints
-    )
-    if not late:
+    """Wait for a few more tries if a member's /metrics were readable, and have now timed out.
+
+    Only /metrics shows a running backup, which would prolong the defragmentation. Each call uses up one try.
+    After the last try, or if waiting would prolong an outage, the run goes on without those metrics.
+    """
+    view = context.cluster_view
+    readable_before = view.target.access.memory.metrics_endpoints
+    late_member_ids = view.metrics_retries.members_to_retry(context.observation, readable_before)
+    if not late_member_ids:
         return GO
-    names = ", ".join(map(context.observation.name, late))
+    names = ", ".join(map(context.observation.name, late_member_ids))
     why = f"/metrics of {names} has timed out, so a backup is not ruled out"
     return wait(BoundedWait("MetricsTimedOut", f"{why}. The run tries again for a minute"))
 
 
 def safe_release(context: CheckContext) -> RunCheckResult:
     """Refuse etcd releases whose defragmentation loses data, and warn of others."""
-    members = context.observation.members if context.deps.request.defragment else ()
-    versions = [
-        status.version for each in members if (status := context.observation.status(each.id))
-    ]
-    if refused := refused_releases(versions, context.deps.request.allow_unsafe_version):
+    request = context.deps.request
+    members = context.observation.members if request.defragment else ()
+    statuses = [context.observation.status(member.id) for member in members]
+    versions = [status.version for status in statuses if status]
+    if refused := refused_releases(versions, request.allow_unsafe_version):
         message = "; ".join(refused.values())
-        if context.deps.request.unattended:
-            message = (
-                f"{message}. "
-                f"{_unsafe_release_advice(versions, of_policy=context.deps.request.created_by_policy)}"
-            )
+        if request.unattended:
+            advice = _unsafe_release_advice(versions, of_policy=request.created_by_policy)
+            message = f"{message}. {advice}"
         return fail(RunOver(RunOutcome.UNSAFE, UnsafeEtcdVersion.reason, message))
     for version in versions:
         for _, sentence in find_hazards(version):
-            if context.record_writer.note(RunNote(NoteReason.OTHER, sentence)):
+            is_new = context.record_writer.note(RunNote(NoteReason.OTHER, sentence))
+            if is_new:
                 context.record_writer.event(
                     EventSeverity.WARNING, UnsafeEtcdVersion.reason, sentence
                 )
@@ -118,33 +120,33 @@ def _unsafe_release_advice(versions: list[str], *, of_policy: bool) -> str:
 
 
 async def protection_not_on_hold(context: CheckContext) -> RunCheckResult:
-    """Wait while quota protection deliberately leaves etcd full (`defrag/hold.py`).
+    """Wait while the operator deliberately leaves etcd full, because more writes would overload a member.
 
-    A dry run passes here, and reports that later with its other obstacles.
+    Defragmenting would let the writes resume (see `defrag/hold.py`). A dry run passes here, and reports the
+    hold later with its other obstacles.
     """
-    hold = (
-        None if context.deps.request.dry_run else await find_hold(context.lock, context.observation)
-    )
+    if context.deps.request.dry_run:
+        return GO
+    hold = await find_hold(context.lock, context.observation)
     return wait(hold) if hold else GO
 
 
 def record_passed_check(context: CheckContext) -> RunCheckResult:
-    """Record that the health check has passed, which allows calls for `Timing.gate_keeps` seconds."""
+    """Record that the checks so far have passed. For a short time, the run may now change a member."""
     context.cluster_view.record_passed_check(context.observation)
     return GO
 
 
 async def pause_without_lock(context: CheckContext) -> RunCheckResult:
-    """Sleep for a random time if the run has no lock, until it has made a member's file smaller.
+    """Sleep for a random time if the run has no lock, so that two such runs do not defragment together.
 
-    Of two runs that begin together, one then goes first, and the other ends at `no_other_defragmenter`. The
-    sleep is longer than a run takes between two members, so a latecomer ends there too. Later members
-    therefore need no sleep.
+    Suppose that two runs without a lock begin at once. The one that wakes first defragments a member. The other
+    notices that in `no_other_defragmenter`, and fails. Once a run has shrunk a file, it needs no more sleep:
+    it goes from one member to the next in less time than a newcomer sleeps, so the newcomer fails likewise.
     """
     deps = context.deps
-    if deps.request.defragment and not (
-        context.lock.has_key_or_ticket or context.lock.has_shrunk_a_file
-    ):
+    lock = context.lock
+    if deps.request.defragment and not (lock.has_key_or_ticket or lock.has_shrunk_a_file):
         longest = deps.timing.lockless_pause
         seconds = random.uniform(longest / 4, longest)  # noqa: S311 - no secret
         await wait_for_event(deps.clock, seconds, deps.stop)
@@ -162,44 +164,46 @@ def no_other_defragmenter(context: CheckContext) -> RunCheckResult:
 
 async def caught_up(context: CheckContext) -> RunCheckResult:
     """After each defragmentation, wait until every voter has kept up in several checks in a row."""
-    # A member was defragmented since the voters were last seen to have caught up.
-    if context.defragmented_when_caught_up < context.record_writer.state.defragmented:
-        # A full etcd stores no writes that could set a member back. Without a ticket, the time between the
-        # samples lets a call arrive that another run has just sent.
-        at_once = AlarmKind.NOSPACE in context.cluster_view.alarms and context.lock.tickets.held
-        try:
-            await context.cluster_view.require_caught_up(at_once=at_once)
-        except (ClusterNotHealthy, ClusterNotReady) as error:
-            return wait(error)
-        context.defragmented_when_caught_up = context.record_writer.state.defragmented
+    if context.record_writer.state.defragmented <= context.defragmented_when_caught_up:
+        return GO
+    # The pauses between the checks reveal a member that falls behind the writes, and let a Defragment call
+    # arrive that another run has just sent. Neither is needed if etcd refuses writes, and this run holds the
+    # lock that keeps other runs out under NOSPACE (the tickets).
+    needs_no_pauses = AlarmKind.NOSPACE in context.cluster_view.alarms and context.lock.tickets.held
+    try:
+        await context.cluster_view.require_caught_up(at_once=needs_no_pauses)
+    except (ClusterNotHealthy, ClusterNotReady) as error:
+        return wait(error)
+    context.defragmented_when_caught_up = context.record_writer.state.defragmented
     return GO
 
 
 def room_for_run(context: CheckContext) -> RunCheckResult:
-    """Wait, before taking the lock, if the writes during a due member's defragmentation might fill etcd.
+    """Wait, before taking the lock, if the writes during a member's defragmentation might fill etcd.
 
-    Only a policy's run, or one that is set to wait for writes, waits for that.
+    Only a run that an EtcdDefragPolicy has created, or one that is set to wait for writes, waits for that.
     """
-    request = context.deps.request
-    target = context.cluster_view.target
+    view = context.cluster_view
     now = context.deps.clock.now()
-    for voter in (
-        context.observation.voters
-        if request.created_by_policy or context.deps.may_wait_for_fewer_writes()
-        else ()
-    ):
-        row = MemberRow(name=context.observation.name(voter.id), member_id=voter.id)
-        # The row stays Pending if the member is due.
-        if (
-            judge_member(request.rule, target, context.observation, row, now).outcome
-            is MemberOutcome.PENDING
-        ):
-            result = quota.check_writes(
-                context.cluster_view.write_load.quota_check_inputs(target, voter.id, 0.0)
-            )
+    if not (context.deps.request.created_by_policy or context.deps.may_wait_for_fewer_writes()):
+        return GO
+    for voter in context.observation.voters:
+        if _would_be_defragmented(context, voter.id, now):
+            inputs = view.write_load.quota_check_inputs(view.target, voter.id, expected_seconds=0.0)
+            result = quota.check_writes(inputs)
             if result.verdict is Verdict.WAIT:
                 return result
     return GO
+
+
+def _would_be_defragmented(context: CheckContext, member_id: int, now: datetime) -> bool:
+    """Return whether the run's rule selects this member. Nothing is recorded."""
+    # `judge_member` answers by filling in a row of the run's record, so it gets a blank one to throw away.
+    blank_row = MemberRow(name=context.observation.name(member_id), member_id=member_id)
+    row = judge_member(
+        context.deps.request.rule, context.cluster_view.target, context.observation, blank_row, now
+    )
+    return row.outcome is MemberOutcome.PENDING
 
 
 def time_for_run(context: CheckContext) -> RunCheckResult:

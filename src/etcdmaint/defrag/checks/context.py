@@ -1,16 +1,18 @@
-"""Defines the contexts that the checks of a run read and fill in, and runs a list of checks.
+"""Defines the state that the safety checks of a defragmentation share, and runs a list of such checks.
 
-A *check* is a function from a context to a `RunCheckResult`. `checklist.py` has the lists. If a request of a
-check gets no answer, its error is raised, and the run waits.
+A check is a function, plain or async, that takes a context and returns a `RunCheckResult`: go on, wait, skip
+the member, or fail. So that etcd is not asked twice, a check leaves what it has learned in the context for the
+later ones. Each such field below names the check that sets it, and `checklist.py` lists the checks in order.
 
-A *turn* is one member's defragmentation.
+There are three contexts: for the whole cluster, for choosing a member, and for the moment before a call.
+If a check's request gets no answer, the error is raised to the caller, and the run waits.
 """
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from etcdmaint.api.vocabulary import MemberOutcome
 from etcdmaint.defrag.checks.result import GO, RunCheckResult, Verdict
@@ -31,13 +33,25 @@ Check = Callable[[_Context], RunCheckResult | Awaitable[RunCheckResult]]
 Checks = tuple[Check[_Context], ...]
 
 
+# A sample of the values serves until dbSizeInUse has changed by more than one part in so many.
+_RESAMPLE_AFTER_ONE_IN = 20
+
+
+class _CopyEstimate(NamedTuple):
+    db_size_in_use: int
+    """The member's dbSizeInUse when its values were sampled."""
+    copy_size: CopySize | None
+
+
 class CheckContext:
     """The context for checks of the whole cluster.
 
-    `observation` has the members' answers in the last health check.
+    It is built from the run's lock, because that already refers to the other objects which all parts of a run
+    share: the request and clock (`deps`), the progress (`record_writer`) and the connection (`cluster_view`).
     """
 
     observation: ClusterStatus
+    """The members' status and metrics. Set by `cluster.healthy`, right after connecting."""
 
     def __init__(self, lock: RunLock) -> None:
         self.deps = lock.deps
@@ -54,48 +68,57 @@ class CheckContext:
 
 
 class MemberCheckContext(CheckContext):
-    """The context for deciding about the member that may be next. One instance serves a whole run.
+    """The context for deciding about the member that may be defragmented next.
 
-    The checks fill in the member's `row`, the `earlier_turns` on this etcd, the `expected_defrag_seconds`
-    seconds of its defragmentation, and the `quota_inputs` for the rules in `quota.py`.
+    One instance serves a whole run, so a field has the previous member's value until its check has run.
     """
 
+    # These four are set for each member, in this order.
     row: MemberRow
+    """The member's entry in the run's record. Set by `check_member`, and updated by the checks."""
     earlier_turns: tuple[PastTurn, ...]
+    """The recent defragmentations of this etcd's members. Set by `member.read_earlier_turns`."""
+    expected_defrag_seconds: float
+    """Set by `duration.within_time_limit`. It is 0 before that, and for a member that is skipped by then."""
     quota_inputs: QuotaCheckInputs
+    """The sizes and write rate by which `quota.py` decides. Set by `member.sizes_are_current`."""
 
     def __init__(self, lock: RunLock, turns: TurnHistory) -> None:
         super().__init__(lock)
+        # These helpers last for the whole run. They look up past defragmentations, move leadership, time the
+        # waits for compactions and backups, and find out whether Kubernetes depends on this etcd.
         self.turns = turns
         self.leadership = LeaderTransfers(lock)
         self.compactions = CompactionWaits(self.deps, self.cluster_view)
         self.backups = BackupWaits(lock)
+        self.control_plane = ControlPlaneFinder(lock)
         self.expected_defrag_seconds = 0.0
         self.is_rate_assumed = False
-        """Whether no earlier turn has shown the rate from which `expected_defrag_seconds` follows."""
-        self.control_plane = ControlPlaneFinder(lock)
-        self._sample: tuple[int, CopySize | None] | None = None
-        """The bytes in use when the copy was last sampled, and the result."""
+        """Whether `expected_defrag_seconds` rests on a default disk speed, because none was measured yet."""
+        self._last_estimate: _CopyEstimate | None = None
 
     async def sampled_copy(self) -> CopySize | None:
-        """Return the size of the member's copy by a sample, or None if that cannot be read.
+        """Estimate the size of the new database file that defragmenting writes, or return None if unknown.
 
-        All members have the same values, so one sample serves until the bytes in use differ by a twentieth.
+        The estimate comes from a sample of the values. All members have the same values, so it is reused.
         """
         member_id = self.row.member_id
         status = self.observation.status(member_id)
         if status is None or self.deps.sample_copy is None:
             return None
         in_use = status.db_size_in_use
-        if self._sample is None or abs(in_use - self._sample[0]) > in_use / 20:
-            copy = await self.deps.sample_copy(
+        estimate = self._last_estimate
+        tolerated_change = in_use / _RESAMPLE_AFTER_ONE_IN
+        if estimate is None or abs(in_use - estimate.db_size_in_use) > tolerated_change:
+            copy_size = await self.deps.sample_copy(
                 self.cluster_view.cluster.client(member_id),
                 self.cluster_view.target.kubernetes_prefix,
                 status,
                 self.observation.metrics.get(member_id),
             )
-            self._sample = in_use, copy
-        return self._sample[1]
+            estimate = _CopyEstimate(in_use, copy_size)
+            self._last_estimate = estimate
+        return estimate.copy_size
 
     def skip(self, reason: str, message: str) -> RunCheckResult:
         """Mark the member's row as Skipped, and return the verdict SKIP."""
@@ -126,7 +149,8 @@ async def run_checks(checks: Checks[_Context], context: _Context) -> RunCheckRes
     """Return the first result that is not GO, or else the last one, with all warnings up to it."""
     result = GO
     for check in checks:
-        if not isinstance(outcome := check(context), RunCheckResult):
+        outcome = check(context)
+        if not isinstance(outcome, RunCheckResult):
             outcome = await outcome
         result = replace(outcome, warnings=(*result.warnings, *outcome.warnings))
         if result.verdict is not Verdict.GO:

@@ -1,14 +1,15 @@
-"""The checks of one member: does it need a defragmentation, does the copy fit, and is this a good moment?
+"""Checks one member: does it need a defragmentation, is there space for one, and is this a good moment?
 
-`checklist.py` has their order. A member is *due* while no check has skipped it, and its *turn* is its
-defragmentation. The checks of the moment gather their inputs here, and `quota.py` decides.
+Defragmenting writes a new copy of the database file, and blocks the member meanwhile. The copy can fill the
+disk, and etcd can reach its quota while the member is blocked, or after leadership has moved away from it.
 
-A *policy's run* (`created_by_policy`) was created by an EtcdDefragPolicy, and waits or skips a member
-where a *person's run* only warns. `inputs.nospace_armed` says that NOSPACE is armed. `deps.presence`
-exists only in the rescue of a full etcd. `candidate.observation` has the members' answers in the last
-health check.
+`checklist.py` calls these checks from top to bottom with one context, `candidate`. They form two groups:
 
-The *candidate* is the context that the checks share. Its `row` is the record of the member being checked.
+1. From `selected_by_rule` to `room_beside_leftover`, they skip a member that needs no defragmentation or has no
+   space for it. The first writes the member's role and sizes into `candidate.row`, its entry in the run's
+   record. A member that is not skipped is called due.
+2. From `sizes_are_current` on, they wait for a good moment. The first gathers `candidate.quota_inputs`, and the
+   others pass those to the rules in `quota.py`. The last, and longest, decides about moving leadership.
 """
 
 from __future__ import annotations
@@ -37,25 +38,26 @@ from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 
-_NEVER_DUE = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
+_LASTING_SKIP_REASONS = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
 """The reasons for a skip that no compaction changes."""
-# How long a person's run or a dry run watches whether leases are kept alive, before it warns of expiring keys.
+# For how long, at most, one check watches whether clients renew their leases.
 _WATCH_LEASES_SECONDS = 5.0
 # A disk must hold so many times the copy that a sample predicts.
-_SAMPLE_MARGIN = 1.05
+_SAMPLED_COPY_SAFETY_FACTOR = 1.05
 
 
 def selected_by_rule(candidate: MemberCheckContext) -> RunCheckResult:
     """Skip the member unless it is a voter that the rule selects. Fills in its row."""
     # Hide the disk here. `room_on_disk` checks it, and knows whether the run is urgent.
     target = candidate.cluster_view.target.without_volumes()
-    row = candidate.row = judge_member(
+    row = judge_member(
         candidate.deps.request.rule,
         target,
         candidate.observation,
         candidate.row,
         candidate.deps.clock.now(),
     )
+    candidate.row = row
     return GO if row.outcome is MemberOutcome.PENDING else candidate.skip(row.reason, row.message)
 
 
@@ -67,7 +69,8 @@ async def room_on_disk(candidate: MemberCheckContext) -> RunCheckResult:
 async def room_in_quota(candidate: MemberCheckContext) -> RunCheckResult:
     """Skip the member if its copy would be larger than its file, and nearly fill the quota or exceed it.
 
-    A full etcd has no writes to lose, and a rescue counts the live data itself.
+    This does not apply to a full etcd, which refuses writes already, nor to its rescue, which counts the live
+    data itself.
     """
     sizes = member_sizes(
         candidate.cluster_view.target, candidate.observation, candidate.row.member_id
@@ -109,14 +112,16 @@ async def room_beside_leftover(candidate: MemberCheckContext) -> RunCheckResult:
     That concerns etcd 3.7 and later, and a volume whose size is stated, or was recorded before that restart.
     """
     status = candidate.observation.status(candidate.row.member_id)
-    # A full etcd cannot store a restart, so a rescue remembers its own.
-    unstored = candidate.deps.presence.restarts.values() if candidate.deps.presence else ()
+    # A full etcd cannot store a restart, so its rescue keeps them in memory.
+    rescue_memory = candidate.deps.presence
+    unstored = rescue_memory.restarts.values() if rescue_memory else ()
     restart = last_restart_of(candidate.row.member_id, (*candidate.earlier_turns, *unstored))
-    version = status and parse_version(status.version)
+    version = parse_version(status.version) if status else None
     if not restart or (version and version < (3, 7)):
         return GO
     disk = disk_of(candidate.cluster_view.target, status)
-    if not (volume := disk.volume if disk else None):
+    volume = disk.volume if disk else None
+    if not volume:
         return GO
     measured_at = volume.measured_at if volume.source is SizeSource.MEASURED else None
     if measured_at and measured_at > restart.finished_at:
@@ -129,38 +134,47 @@ async def room_beside_leftover(candidate: MemberCheckContext) -> RunCheckResult:
     # The restart was not seen, but could not be ruled out.
     if restart.restart_is_presumed:
         leftover = f"its last defragmentation gave no answer, and may have left a copy of {size} ({RUNBOOK})"
-    return await _copy_fits(candidate, restart.size, f"{leftover}. Beside it, ")
+    return await _copy_fits(
+        candidate, leftover_bytes=restart.size, preface=f"{leftover}. Beside it, "
+    )
 
 
 async def _copy_fits(
-    candidate: MemberCheckContext, leftover: int = 0, preface: str = ""
+    candidate: MemberCheckContext, leftover_bytes: int = 0, preface: str = ""
 ) -> RunCheckResult:
-    """Skip the member unless the copy fits on its disk, beside a `leftover`. `preface` begins the message."""
+    """Skip the member unless the copy fits on its disk, beside a leftover. `preface` begins the message."""
     target = candidate.cluster_view.target
     member_id = candidate.row.member_id
     urgent = candidate.deps.request.urgent
     status = candidate.observation.status(member_id)
     metrics = candidate.observation.metrics.get(member_id)
     sizes = member_sizes(target, candidate.observation, member_id)
-    shortage = partial(
-        why_copy_does_not_fit, target, status, metrics, sizes, urgent=urgent, leftover=leftover
+    describe_shortage = partial(
+        why_copy_does_not_fit,
+        target,
+        status,
+        metrics,
+        sizes,
+        urgent=urgent,
+        leftover=leftover_bytes,
     )
-    lacking = shortage()
-    is_in_doubt = not lacking and shortage(copy=largest_copy(sizes.db_size_in_use))
+    shortage = describe_shortage()
+    # Reading a sample of the values is worthwhile only if the usual estimate fits, and the worst case does not.
+    is_in_doubt = not shortage and describe_shortage(copy=largest_copy(sizes.db_size_in_use))
     if is_in_doubt and (copy := await candidate.sampled_copy()):
-        lacking = shortage(copy=round(_SAMPLE_MARGIN * copy.likely))
-    return candidate.skip(NoDiskSpace.reason, preface + lacking) if lacking else GO
+        shortage = describe_shortage(copy=round(_SAMPLED_COPY_SAFETY_FACTOR * copy.likely))
+    return candidate.skip(NoDiskSpace.reason, preface + shortage) if shortage else GO
 
 
 def may_become_due(candidate: MemberCheckContext) -> bool:
     """Whether the member is due, or a compaction can make it so."""
-    return candidate.deps.request.defragment and candidate.row.reason not in _NEVER_DUE
+    return candidate.deps.request.defragment and candidate.row.reason not in _LASTING_SKIP_REASONS
 
 
 async def sizes_are_current(candidate: MemberCheckContext) -> RunCheckResult:
-    """Set `candidate.inputs` for the next checks, or restart the checks if a compaction has just ended.
+    """Set `candidate.quota_inputs` for the next checks, or start over if a compaction has just ended.
 
-    The members are then made to update their sizes, so that the freed pages count.
+    In that case the members are first made to update their sizes, so that the freed pages count.
     """
     candidate.quota_inputs = replace(
         candidate.cluster_view.write_load.quota_check_inputs(
@@ -180,7 +194,7 @@ async def sizes_are_current(candidate: MemberCheckContext) -> RunCheckResult:
 
 
 def room_for_writes(candidate: MemberCheckContext) -> RunCheckResult:
-    """Wait or warn if what clients write during the turn may not fit in the quota."""
+    """Wait or warn if what clients write during the defragmentation may not fit in the quota."""
     return quota.check_writes(candidate.quota_inputs)
 
 
@@ -192,7 +206,12 @@ def not_compacting(candidate: MemberCheckContext) -> RunCheckResult:
 
 
 async def no_uncounted_backup(candidate: MemberCheckContext) -> RunCheckResult:
-    """If the member's release can miss a backup: wait for a limited time while it has an open read."""
+    """Wait for a limited time while the member has an open read, if its release may not count backups.
+
+    A defragmentation blocks the member until a running backup ends. Where /metrics may miss the backup itself,
+    an open read transaction is the remaining sign of one. The metrics that are read for this stay in
+    `candidate.backups.metrics_after_commit`, for `leadership_may_move`.
+    """
     inputs = candidate.quota_inputs
     member_id = candidate.row.member_id
     status = candidate.observation.status(member_id)
@@ -227,14 +246,16 @@ async def no_uncounted_backup(candidate: MemberCheckContext) -> RunCheckResult:
 
 def _can_check_open_reads(candidate: MemberCheckContext, inputs: QuotaCheckInputs) -> bool:
     """Return whether the run can use the member's count of open reads to rule out a backup."""
-    # Without a write, the number of open reads may be old. A wait would also prolong an outage.
+    # That count is only known to be current after a write, which a full etcd refuses.
+    # A wait would also prolong the outage.
     return not (inputs.nospace_armed or candidate.deps.is_rescue)
 
 
 async def leadership_may_move(candidate: MemberCheckContext) -> RunCheckResult:
     """For the leader: decide whether leadership moves first, stays, or the leader is skipped.
 
-    A transfer delays the expiry of leased keys, which must then still fit in the quota.
+    A new leader gives every lease its whole TTL again. Keys such as Events then expire later, and must fit
+    in the quota.
     """
     if not candidate.quota_inputs.due or candidate.row.role is not MemberRole.LEADER:
         return GO
@@ -245,9 +266,8 @@ async def leadership_may_move(candidate: MemberCheckContext) -> RunCheckResult:
         if candidate.quota_inputs.dry_run
         else candidate.backups.metrics_after_commit
     )
-    if (
-        result := await _decide_transfer(candidate, candidate.quota_inputs, metrics)
-    ).verdict is not Verdict.SKIP:
+    result = await _decide_transfer(candidate, candidate.quota_inputs, metrics)
+    if result.verdict is not Verdict.SKIP:
         return result
     expiry = candidate.deps.clock.now() + timedelta(seconds=result.seconds_until_keys_expire)
     candidate.row = replace(candidate.row, keys_expire_at=expiry)
@@ -292,51 +312,58 @@ async def _decide_transfer(
 ) -> RunCheckResult:
     """Return the result for the leader. Its `move_leader` says whether leadership moves.
 
-    `metrics` has the leader's open reads. Before a real turn they are fresh, and for a prediction they may be
-    older.
+    `metrics` has the leader's open reads. They are fresh before a real defragmentation, and may be older for a
+    prediction.
+    """
+    backup = backup_state(metrics, after_commit=_can_check_open_reads(candidate, inputs))
+    no_backup = backup is BackupState.NO
+    if explanation := await _why_leader_keeps_role(candidate, inputs, no_backup=no_backup):
+        return replace(GO, message=explanation)
+    transfer_has_outcome = candidate.observation.leader in candidate.leadership.outcomes
+    # The rescue of a full etcd is planned before its compaction, so the space for a transfer is not known yet.
+    is_plan_for_full_etcd = inputs.nospace_armed and inputs.dry_run
+    if transfer_has_outcome or is_plan_for_full_etcd:
+        return replace(GO, message="")
+    return await _check_cost_of_transfer(candidate, inputs, no_backup=no_backup)
+
+
+async def _why_leader_keeps_role(
+    candidate: MemberCheckContext, inputs: QuotaCheckInputs, *, no_backup: bool
+) -> str:
+    """Return why no transfer is wanted or possible, as a message for the user, or "" if one is wanted."""
+    setting = candidate.deps.request.leader_transfer
+    blocked_seconds = inputs.expected_defrag_seconds
+    explanation = why_leadership_stays(
+        setting, candidate.observation, blocked_seconds, no_backup=no_backup
+    )
+    has_choice = setting is LeaderTransfer.AUTO and len(candidate.observation.voters) > 1
+    if explanation and has_choice:
+        # A blocked leader renews no lease, so it stays only if those that clients keep alive outlast the block.
+        transfer = await _observe_transfer(candidate, inputs, no_backup=no_backup)
+        if not (transfer.leases and transfer.leases.all_outlast_block(blocked_seconds)):
+            return ""
+    return explanation
+
+
+async def _check_cost_of_transfer(
+    candidate: MemberCheckContext, inputs: QuotaCheckInputs, *, no_backup: bool
+) -> RunCheckResult:
+    """Return the result of `quota.check_leader`. If that objects to expiring keys, repeat it for a few seconds.
+
+    Keys count as expiring until a renewal of their lease is seen, so watching can remove the objection.
     """
     deps = candidate.deps
-    no_backup = (
-        backup_state(metrics, after_commit=_can_check_open_reads(candidate, inputs))
-        is BackupState.NO
-    )
-    why_stays = why_leadership_stays(
-        deps.request.leader_transfer,
-        candidate.observation,
-        inputs.expected_defrag_seconds,
-        no_backup=no_backup,
-    )
-    # With `Auto`, the leader stays only if every lease that clients keep alive outlasts its turn.
-    if (
-        why_stays
-        and deps.request.leader_transfer is LeaderTransfer.AUTO
-        and len(candidate.observation.voters) > 1
-    ):
-        leases = (await _observe_transfer(candidate, inputs, no_backup=no_backup)).leases
-        why_stays = (
-            why_stays if leases and leases.all_outlast_block(inputs.expected_defrag_seconds) else ""
-        )
-    # No transfer if the leader stays, or its transfer has an outcome already. Nor in a dry run on a full etcd:
-    # the plan of a rescue is made before history is dropped, so the room is not known yet.
-    if (
-        why_stays
-        or candidate.observation.leader in candidate.leadership.outcomes
-        or (inputs.nospace_armed and inputs.dry_run)
-    ):
-        return replace(GO, message=why_stays)
-    # Keys count as expiring until a renewal of their lease is seen, so watch briefly before a warning. A
-    # policy's real run does not block here: `check_leader` makes it wait between steps.
+    # A full etcd must not be kept waiting. A real run of an EtcdDefragPolicy watches too, but not in this loop:
+    # `check_leader` tells it to wait, and it then repeats all its checks.
+    must_not_block = inputs.nospace_armed or (inputs.created_by_policy and not inputs.dry_run)
     while True:
         transfer = await _observe_transfer(candidate, inputs, no_backup=no_backup)
         result = quota.check_leader(inputs, transfer)
-        watch_seconds = min(
-            _WATCH_LEASES_SECONDS, transfer.leases.seconds_to_see_renewals if transfer.leases else 0
-        )
-        must_not_block = inputs.nospace_armed or (inputs.created_by_policy and not inputs.dry_run)
-        if (
-            result.reason != quota.EXPIRING_KEYS
-            or must_not_block
-            or transfer.watched_seconds >= watch_seconds
-            or await wait_for_event(deps.clock, deps.timing.queue_interval, deps.stop)
-        ):
+        if result.reason != quota.EXPIRING_KEYS or must_not_block:
+            return result
+        seconds_to_see_renewals = transfer.leases.seconds_to_see_renewals if transfer.leases else 0
+        if transfer.watched_seconds >= min(_WATCH_LEASES_SECONDS, seconds_to_see_renewals):
+            return result
+        is_stopping = await wait_for_event(deps.clock, deps.timing.queue_interval, deps.stop)
+        if is_stopping:
             return result

@@ -1,18 +1,18 @@
 """Warms a member's page cache before its defragmentation, while it still serves (docs/decisions/0105).
 
-A defragmentation waits for the disk once for each page that is not cached, with the member blocked. So
-`RunSteps` first has the member *read* its file, by the Hash RPC. A read cannot be cancelled, and a Defragment
-would block the member and wait for it. So the run follows a read that gives no answer until it has ended.
+A defragmentation waits for the disk once for each page that is not cached, and the member is blocked meanwhile.
+So we first call etcd's Hash RPC, which reads the whole database file without blocking the member.
 
-The *candidate* is the member that is about to be defragmented: `row` is its entry in the run's record, and
-`observation` has the answers of the last health check. A BoundedWait makes the run wait and check
-again. A *rescue* compacts and defragments a full etcd.
+That read cannot be cancelled: it goes on after our call has timed out, and a Defragment would block the member
+and wait for it. So if the call gives no answer, the run must find out when the read ends, either from the
+member's /metrics or by a second call.
 """
 
 from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from enum import Enum, auto
 
 from etcdmaint.defrag.checks import quota
 from etcdmaint.defrag.checks.context import MemberCheckContext
@@ -25,10 +25,18 @@ from etcdmaint.task_group import TaskGroup
 _MAX_BROKEN_CONNECTIONS = 3
 
 
+class _HashCalls(Enum):
+    """What a member's /metrics show about the Hash calls of all its clients."""
+
+    RUNNING = auto()
+    IDLE = auto()
+    UNKNOWN = auto()
+
+
 def should_warm_cache(candidate: MemberCheckContext) -> bool:
     """Return whether the member has room, in the quota and on its disk, to read its file first.
 
-    A rescue never reads, because its compaction has just done so.
+    The rescue of a full etcd needs no warm-up, because its compaction has just read the file.
     """
     member_id = candidate.row.member_id
     target = candidate.cluster_view.target
@@ -44,86 +52,97 @@ def should_warm_cache(candidate: MemberCheckContext) -> bool:
 
 
 class CacheWarmup:
-    """Starts and follows the reads of one run: one at a time, and at most one for each member."""
+    """Starts and follows the warm-ups of one run: one at a time, and at most one for each member.
+
+    The run works in steps. Each fetches the members' status and metrics into `candidate.observation`, calls
+    `has_just_ended`, chooses a member, and calls `read` for it. A short warm-up ends within `read`. A long one
+    is remembered, and `has_just_ended` follows it in the next steps. Both methods raise BoundedWait to end the
+    step: the run then shows that message to the user, and tries again shortly.
+    """
 
     def __init__(self, candidate: MemberCheckContext) -> None:
         self._candidate = candidate
-        self._lock = candidate.lock
-        self._deps = candidate.deps
+        self._clock = candidate.deps.clock
+        self._timing = candidate.deps.timing
         self.asked_member_ids: set[int] = set()
-        """The members that were asked to read."""
-        self._unanswered: int | None = None
-        """The member whose read has given no answer, and may still be running."""
+        """The members that were asked to read their file."""
+
+        # The rest describes the current warm-up.
+        self._unanswered_member_id: int | None = None
+        """The member whose Hash call has given no answer, and may still be running."""
         self._seen_in_metrics = False
-        """Whether /metrics has shown the unanswered read, and will therefore show its end."""
+        """Whether /metrics has shown the unanswered call, and will therefore show its end."""
         self._broken_connections = 0
         self._began = 0.0
+        """The monotonic time from which the warm-up's duration is counted."""
 
     async def read(self) -> bool:
-        """Have the candidate read its file if it should. Return whether its defragmentation may follow at once.
+        """Have the chosen member read its file if it should. Return whether it may be defragmented at once.
 
-        If not, `has_just_ended` follows the read. Raises BoundedWait while any client's read runs on the
-        member.
+        Raises BoundedWait while any client's Hash call runs on the member.
         """
         member_id = self._candidate.row.member_id
-        if self._is_reading(member_id):
+        if self._hash_calls(member_id) is _HashCalls.RUNNING:
             raise self._wait_error(member_id)
         if member_id not in self.asked_member_ids and should_warm_cache(self._candidate):
             self.asked_member_ids.add(member_id)
             self._broken_connections = 0
-            self._began = self._deps.clock.monotonic()
-            if not await self._ends_within(member_id, self._deps.timing.queue_interval):
-                self._unanswered = member_id
+            self._began = self._clock.monotonic()
+            if not await self._ends_within(member_id, self._timing.queue_interval):
+                self._unanswered_member_id = member_id
                 self._record_read_time(member_id)
-        return self._unanswered is None
+        return self._unanswered_member_id is None
 
     async def has_just_ended(self) -> bool:
-        """Return whether an unanswered read has just ended, so that the caller's observation is outdated.
+        """Return whether a long warm-up has just ended, so that the caller must fetch the status again.
 
-        Raises BoundedWait while that read is still running.
+        Returns False if there is none, and raises BoundedWait while it is still running.
         """
-        if (member_id := self._unanswered) is None:
+        member_id = self._unanswered_member_id
+        if member_id is None:
             return False
-        if self._is_reading(member_id) is None:
-            # /metrics does not show the read. So send a second one, which does not end before the first.
-            waiting = self._wait_error(member_id)
-            await self._lock.record_writer.save(reason=waiting.reason, message=str(waiting))
-            # It may have ended while the run waited for something else, so that time does not count.
-            self._began = (
-                self._deps.clock.monotonic() - self._candidate.turns.cache_warmup_seconds[member_id]
-            )
-            has_ended = await self._ends_within(member_id, self._deps.timing.settle_limit)
-            self._record_read_time(member_id)
-            if not has_ended:
-                raise waiting
-        elif self._is_reading(member_id):
+        hash_calls = self._hash_calls(member_id)
+        if hash_calls is _HashCalls.RUNNING:
             self._seen_in_metrics = True
             self._record_read_time(member_id)
             raise self._wait_error(member_id)
-        self._unanswered = None
+        if hash_calls is _HashCalls.UNKNOWN:
+            await self._wait_by_second_call(member_id)
+        self._unanswered_member_id = None
         self._seen_in_metrics = False
-        # Pages that were freed during the read still count as in use.
-        await self._lock.refresh_sizes(0.0)
+        # Pages that were freed during the read still count as in use, until the members update their sizes.
+        await self._candidate.lock.refresh_sizes(0.0)
         return True
 
-    def _is_reading(self, member_id: int) -> bool | None:
-        """Return whether any client's read runs on the member, or None if its /metrics do not show that."""
+    async def _wait_by_second_call(self, member_id: int) -> None:
+        """Wait for another Hash call, which does not end before the first. Raises BoundedWait if it goes on."""
+        waiting = self._wait_error(member_id)
+        await self._candidate.record_writer.save(reason=waiting.reason, message=str(waiting))
+        # The first call may have ended while the run waited for something else. So leave that gap out, and
+        # go on counting from the seconds that were last recorded.
+        recorded_seconds = self._candidate.turns.cache_warmup_seconds[member_id]
+        self._began = self._clock.monotonic() - recorded_seconds
+        has_ended = await self._ends_within(member_id, self._timing.settle_limit)
+        self._record_read_time(member_id)
+        if not has_ended:
+            raise waiting
+
+    def _hash_calls(self, member_id: int) -> _HashCalls:
         metrics = self._candidate.observation.metrics.get(member_id)
-        # A release that does not count every call (`undercounts_grpc_calls`) gives None for no reads.
-        # It has shown this one, so None now means that it has ended.
-        # `hash_calls_in_flight` is the number of Hash calls in progress.
-        if metrics and metrics.undercounts_grpc_calls and self._seen_in_metrics:
-            return bool(metrics.hash_calls_in_flight)
-        return (
-            None
-            if metrics is None or metrics.hash_calls_in_flight is None
-            else metrics.hash_calls_in_flight > 0
-        )
+        if metrics is None:
+            return _HashCalls.UNKNOWN
+        if metrics.hash_calls_in_flight is not None:
+            return _HashCalls.RUNNING if metrics.hash_calls_in_flight > 0 else _HashCalls.IDLE
+        # Some releases count the calls of only one client listener. Their count of 0 proves nothing, and so
+        # arrives here as None. But if they have shown our call before, they do count it, so it has ended.
+        if metrics.undercounts_grpc_calls and self._seen_in_metrics:
+            return _HashCalls.IDLE
+        return _HashCalls.UNKNOWN
 
     def _record_read_time(self, member_id: int) -> None:
-        self._candidate.turns.cache_warmup_seconds[member_id] = (
-            self._deps.clock.monotonic() - self._began
-        )
+        """Record the warm-up's duration so far, to predict later defragmentations that get no warm-up."""
+        seconds = self._clock.monotonic() - self._began
+        self._candidate.turns.cache_warmup_seconds[member_id] = seconds
 
     def _wait_error(self, member_id: int) -> BoundedWait:
         message = (
@@ -136,7 +155,7 @@ class CacheWarmup:
         """Start a read, and return whether it has ended within `seconds`, and before a request to stop."""
         async with TaskGroup() as group:
             read = group.create_task(self._send_hash(member_id, seconds))
-            stop = group.create_task(self._deps.stop.wait())
+            stop = group.create_task(self._candidate.deps.stop.wait())
             done, _ = await asyncio.wait((read, stop), return_when=asyncio.FIRST_COMPLETED)
             read.cancel()
             stop.cancel()
@@ -145,7 +164,7 @@ class CacheWarmup:
     async def _send_hash(self, member_id: int, seconds: float) -> bool:
         """Call Hash, and return whether the read counts as ended. It does after three broken connections."""
         try:
-            await self._lock.cluster_view.cluster.client(member_id).hash(timeout=seconds)
+            await self._candidate.cluster_view.cluster.client(member_id).hash(timeout=seconds)
         except RPCTimeout:
             return False
         except (ConnectionLost, MemberUnreachable):

@@ -1,12 +1,11 @@
-"""Connects one defragmentation run to its etcd cluster, and keeps the run's observations and its deadline.
+"""Connects one defragmentation run to its etcd cluster, and remembers what the run last saw of it.
 
-Before each health check, the run reads the endpoints, the credentials and the pause annotation again, so that a
-change counts at once. It reconnects if the endpoints or credentials have changed. All parts of a run
-share one `ClusterView`. A *turn* is the defragmentation of one member.
+A run can take long. Meanwhile certificates are renewed, endpoints change, members fail, or a person pauses the
+run. So it checks the cluster's health again and again, and each time first rereads the target: the endpoints,
+the credentials and the pause annotation. Only a recent check that has passed allows it to change a member.
 
-The *target* is those settings, as `environment.look` reads them. A member is left out as *down* if it does not
-answer and a person has accepted that (`accept_down`), or if the rescue of a full etcd has seen it stop
-(`presence.members_to_leave_out`).
+`ClusterConnection` keeps the connection, and replaces it when the target changes. `ClusterView`, which all
+parts of a run share, extends it with the run's deadline and with the steps of a health check.
 """
 
 from __future__ import annotations
@@ -17,6 +16,7 @@ from typing import Self
 
 from etcdmaint.defrag.cluster.metrics_retries import MetricsRetries
 from etcdmaint.defrag.cluster.write_load import WriteLoad
+from etcdmaint.defrag.presence import MemberPresence
 from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
@@ -114,9 +114,11 @@ class ClusterConnection:
         voters = voter_clients(self.cluster)
         self._client_calls += 1
         first = self._client_calls % len(voters)
-        rotated = [*voters][first:] + [*voters][:first]
+        voter_ids = list(voters)
+        rotated = voter_ids[first:] + voter_ids[:first]
         last_resort = self.down.union(avoid)
-        return voters[min(rotated, key=lambda i: (i in last_resort, i != prefer))]
+        choices = [each for each in rotated if each not in last_resort] or rotated
+        return voters[prefer if prefer in choices else choices[0]]
 
     async def __aenter__(self) -> Self:
         return self
@@ -135,10 +137,12 @@ class ClusterConnection:
 class ClusterView(ClusterConnection):
     """The connection of one run, with its latest observations and its deadline.
 
-    A health check calls `connect_to_current_target`, `observe` and `require_same_data`, and
-    `record_passed_check` if all is well. From `connect_to_current_target` until then, the view is
-    `health_check_not_passed` and `health_check_is_outdated`. `write_load` measures the writes from the checks
-    that pass, and `metrics_retries` tracks the members whose /metrics have timed out.
+    A health check (`defrag/checks/cluster.py`) calls these methods in order, and ends at the first failure:
+
+    1. `connect_to_current_target` discards the previous check, and reconnects if needed.
+    2. `observe` fetches the members' status, which the caller judges.
+    3. `require_same_data` compares the members' data.
+    4. `record_passed_check` marks the check as passed, until `health_check_is_outdated`.
     """
 
     def __init__(
@@ -151,35 +155,49 @@ class ClusterView(ClusterConnection):
         super().__init__(deps.timing.dial_timeout, observer, connect)
         self._deps = deps
         self._record = record
-        self._began = 0.0
-        self.target = Target(seeds=())
         self.write_load = WriteLoad(deps)
         self.metrics_retries = MetricsRetries(deps)
+
+        # The deadline. All times in this class are monotonic.
+        self._began = 0.0
         self.turn_timeouts: dict[int, float] = {}
-        """By member ID: the longest timeout computed for its turn so far. The deadline grows with these."""
+        """By member ID: the longest timeout so far for its defragmentation. The deadline grows with these."""
+
+        # The target, as `connect_to_current_target` last read it.
+        self.target = Target(seeds=())
+        self._target_read_at = -math.inf
+        self._pending_count = 0
+        """How many members had no outcome when the target was last read."""
+        self.is_redirected = False
+        """Whether `reconnect_or_keep_connection` last refused a new target that leads to another cluster."""
+
+        # The latest health check. Its first step resets these three.
         self.health_check_not_passed = False
-        """Whether the latest health check has not passed, or not yet."""
+        """Whether it has failed or is still under way."""
+        self._check_passed_at = -math.inf
         self.latest_observation: ClusterStatus | None = None
-        """The members' answers in that check, or None if it ended before they were asked."""
+        """The members' answers in it, or None if it ended before they were asked."""
+
+        # What outlasts a health check.
         self.alarms: frozenset[AlarmKind] = frozenset()
         """The alarms that were armed when a member last answered."""
         self.first_healthy_observation: ClusterStatus | None = None
         """The members' answers in the first health check that passed."""
-        self.is_redirected = False
-        """Whether `reconnect_or_keep_connection` last found that the target has changed, and leads to
-        another cluster.
-        """
-        self._target_read_at = self._passed_at = self.data_compared_at = -math.inf
-        """`data_compared_at` is when the members' data last passed a thorough comparison."""
-        self._pending_count = 0
-        """How many members had no outcome when the target was last read."""
+        self.data_compared_at = -math.inf
+        """When the members' data last passed a thorough comparison."""
+
+    @property
+    def _rescue_memory(self) -> MemberPresence | None:
+        """What the rescue of a full etcd remembers of the members across its runs. None in any other run."""
+        return self._deps.presence
 
     def start(self) -> None:
         """Start the run's clock. For a resumed run, restore the timeouts from the recorded sizes."""
         self._began = self._deps.clock.monotonic()
-        if presence := self._deps.presence:
-            # The runs of one rescue follow each other at once, and share their comparisons.
-            self.data_compared_at = presence.data_compared_at
+        # A thorough comparison delays writes. So do not repeat one that the previous run of this rescue,
+        # or the caller of this dry run, has just made.
+        if self._rescue_memory:
+            self.data_compared_at = self._rescue_memory.data_compared_at
         if self._deps.has_counted_keys:
             self.data_compared_at = self._began
         for row in self._record.state.rows:
@@ -188,7 +206,7 @@ class ClusterView(ClusterConnection):
             )
 
     def allot_turn_timeout(self, member_id: int, size: int, expected_seconds: float = 0.0) -> float:
-        """Return the timeout of a turn for `size` bytes in use and `expected_seconds` seconds.
+        """Return the timeout, in seconds, for defragmenting a member with `size` bytes in use.
 
         This also moves the run's deadline, if the member's timeout has grown.
         """
@@ -208,21 +226,24 @@ class ClusterView(ClusterConnection):
 
     def check_time(self, needed: float, what: str) -> None:
         """Raise RunOver unless `needed` seconds remain until the deadline. `what` names the work."""
-        if self.seconds_until_deadline < needed:
-            raise RunOver(
-                RunOutcome.FAILED,
-                "DeadlineExceeded",
-                f"{max(0.0, self.seconds_until_deadline):.0f} s are left until the deadline, {what} may need "
+        seconds_left = self.seconds_until_deadline
+        if seconds_left >= needed:
+            return
+        if needed:
+            message = (
+                f"{max(0.0, seconds_left):.0f} s are left until the deadline, {what} may need "
                 f"{needed:.0f} s"
-                if needed
-                else f"the deadline is over, and {what} was not defragmented",
             )
+        else:
+            message = f"the deadline is over, and {what} was not defragmented"
+        raise RunOver(RunOutcome.FAILED, "DeadlineExceeded", message)
 
     @property
     def health_check_is_outdated(self) -> bool:
         """Whether the last passed health check is too old to allow a call that changes a member."""
         return (
-            self._deps.clock.monotonic() - self._passed_at > self._deps.timing.health_check_max_age
+            self._deps.clock.monotonic() - self._check_passed_at
+            > self._deps.timing.health_check_max_age
         )
 
     async def connect_to_current_target(self, *, heed_pause: bool = True) -> ClusterClient:
@@ -234,15 +255,12 @@ class ClusterView(ClusterConnection):
         # The last check no longer counts, even if this one fails.
         self.health_check_not_passed = True
         self.latest_observation = None
-        self._passed_at = -math.inf
+        self._check_passed_at = -math.inf
         pending_count = len(self._record.state.pending_rows)
         now = self._deps.clock.monotonic()
-        max_age = self._deps.timing.queue_interval
-        if (
-            pending_count != self._pending_count
-            or now - self._target_read_at >= max_age
-            or not self.connected
-        ):
+        has_finished_a_member = pending_count != self._pending_count
+        target_is_old = now - self._target_read_at >= self._deps.timing.queue_interval
+        if has_finished_a_member or target_is_old or not self.connected:
             self.target = await self._deps.environment.look()
             self._target_read_at = now
             self._pending_count = pending_count
@@ -268,22 +286,24 @@ class ClusterView(ClusterConnection):
         """Ask the members for their status, and remember and return the answers, without judging them.
 
         `activity` also reads their /metrics. `patient` allows more time for /metrics that have timed out
-        before.
+        before. A silent member is left out as down if a person has accepted that, or if the rescue of a full
+        etcd has seen it stop.
         """
+        rescue_memory = self._rescue_memory
         observation = await observe(
             self.cluster,
             timeout=self._deps.timing.rpc_timeout,
             metrics_timeout=self._deps.timing.metrics_timeout if activity else None,
             names=self.target.member_names,
             accept_down=self._deps.request.accept_down,
-            also_down=self._deps.presence.members_to_leave_out if self._deps.presence else None,
+            also_down=rescue_memory.members_to_leave_out if rescue_memory else None,
             slow_metrics_timeouts=self.metrics_retries.timeouts if patient else None,
         )
-        if presence := self._deps.presence:
-            presence.record_statuses(observation.statuses)
-            presence.note_backups(observation)
-            # A member that has come back may have other data.
-            if presence.changed_at > self.data_compared_at:
+        if rescue_memory:
+            rescue_memory.record_statuses(observation.statuses)
+            rescue_memory.note_backups(observation)
+            # A member that has come back may have other data, so the last comparison no longer counts.
+            if rescue_memory.changed_at > self.data_compared_at:
                 self.data_compared_at = -math.inf
         self.down = frozenset(member.id for member in observation.down)
         self.latest_observation = observation
@@ -296,13 +316,16 @@ class ClusterView(ClusterConnection):
         for member in observation.voters:
             if (status := observation.status(member.id)) is not None:
                 self.allot_turn_timeout(member.id, status.db_size_in_use)
-        self._passed_at = self._deps.clock.monotonic()
+        self._check_passed_at = self._deps.clock.monotonic()
         self.health_check_not_passed = False
         self.first_healthy_observation = self.first_healthy_observation or observation
         self.write_load.add_observation(observation)
 
     async def require_same_data(self, observation: ClusterStatus, *, thorough: bool = True) -> None:
-        """Raise MembersDiffer if the data of the members that answer is shown to differ."""
+        """Raise MembersDiffer if the data of the members that answer is shown to differ.
+
+        A `thorough` comparison also counts the members' keys, which delays writes.
+        """
         members = (*observation.members, *observation.down)
         comparison = await require_same_data(
             self.cluster,
@@ -313,8 +336,8 @@ class ClusterView(ClusterConnection):
         )
         if thorough:
             self.data_compared_at = self._deps.clock.monotonic()
-            if self._deps.presence and not comparison.unchecked:
-                self._deps.presence.data_compared_at = self.data_compared_at
+            if self._rescue_memory and not comparison.unchecked:
+                self._rescue_memory.data_compared_at = self.data_compared_at
 
     async def require_caught_up(self, *, at_once: bool) -> None:
         """Raise ClusterNotHealthy unless every voter has caught up in several samples in a row.

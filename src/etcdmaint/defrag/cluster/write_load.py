@@ -1,6 +1,8 @@
-"""Estimates the write rate, and the growth of the members' files, from the health checks of one run.
+"""Estimates how fast clients write, and how fast the members' files grow, from a run's health checks.
 
-`ClusterView` adds each passed check. The rules in `defrag/checks/quota.py` decide by the results.
+Heavy writes can fill etcd's quota while a member is blocked by its defragmentation. But waiting can fill it
+too, because a file whose free pages are too scattered for the new values keeps growing. The rules in
+`defrag/checks/quota.py` weigh these risks by the figures from this file.
 """
 
 from __future__ import annotations
@@ -8,6 +10,7 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import replace
 from itertools import pairwise
+from typing import NamedTuple
 
 from etcdmaint.defrag.cluster.inputs import FileGrowth, QuotaCheckInputs
 from etcdmaint.defrag.duration.turn_limit import DURATION_SAFETY_FACTOR
@@ -17,8 +20,17 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.health.observation import ClusterStatus
 
 # Seconds over which the rate of writes is taken: at least, and at most.
-_SHORTEST_SPAN = 0.25
-_LONGEST_SPAN = 60.0
+_MIN_WINDOW_SECONDS = 0.25
+_MAX_WINDOW_SECONDS = 60.0
+# A file counts as growing only if it was seen to grow so many times.
+_MIN_GROWTHS = 2
+# A value takes at most twice its size in pages. Any faster growth is from the pages that a compaction copies.
+_MAX_FILE_BYTES_PER_WRITTEN_BYTE = 2
+
+
+class _TimedStatus(NamedTuple):
+    monotonic_time: float
+    status: ClusterStatus
 
 
 class WriteLoad:
@@ -26,31 +38,27 @@ class WriteLoad:
 
     def __init__(self, deps: RunDependencies) -> None:
         self._deps = deps
-        self._observations = deque[tuple[float, ClusterStatus]]()
+        self._observations = deque[_TimedStatus]()
 
     def add_observation(self, observation: ClusterStatus) -> None:
         """Add an observation, and drop those that are not needed to cover the last minute."""
         now = self._deps.clock.monotonic()
-        self._observations.append((now, observation))
-        while len(self._observations) > 2 and now - self._observations[1][0] > _LONGEST_SPAN:
+        self._observations.append(_TimedStatus(now, observation))
+        while (
+            len(self._observations) > 2
+            and now - self._observations[1].monotonic_time > _MAX_WINDOW_SECONDS
+        ):
             self._observations.popleft()
 
     def quota_check_inputs(
         self, target: Target, member_id: int, expected_seconds: float
     ) -> QuotaCheckInputs:
-        """Return a member's inputs by the latest observation. The caller sets `due` and `compaction_wait`.
+        """Return the figures for a member whose defragmentation is predicted to take `expected_seconds`.
 
-        `expected_seconds` is the predicted seconds of its defragmentation.
+        The fields `due` and `compaction_wait_seconds` are left to the caller.
         """
-        observation = self._observations[-1][1]
+        observation = self._latest
         request = self._deps.request
-        # The expected time can be far off, so it counts as no less than the shortest timeout.
-        # `DURATION_SAFETY_FACTOR` is a safety factor: 100 s count as 150 s, and 10 s as the default
-        # floor of 60 s.
-        seconds = max(self._deps.timing.timeout_floor, DURATION_SAFETY_FACTOR * expected_seconds)
-        # Add the mean duration of the member's compactions.
-        if (metrics := observation.metrics.get(member_id)) and metrics.compactions:
-            seconds += (metrics.compaction_seconds or 0.0) / metrics.compactions
         return QuotaCheckInputs(
             name=observation.name(member_id),
             sizes=member_sizes(target, observation, member_id),
@@ -62,74 +70,99 @@ class WriteLoad:
             nospace_armed=observation.is_full,
             in_write_burst=self._deps.is_in_write_burst(),
             written_bytes_per_second=self._write_rate(),
-            seconds_until_compacted=seconds,
+            seconds_until_compacted=self._seconds_until_compacted(member_id, expected_seconds),
             voter_file_growth=tuple(
                 self.file_growth(target, each.id) for each in observation.voters
             ),
             setting_names=target.setting_names,
         )
 
+    def _seconds_until_compacted(self, member_id: int, expected_seconds: float) -> float:
+        """Return for how long writes may pile up: during the defragmentation, and the compaction after it."""
+        # The prediction can be far off, so it gets a safety factor, and counts as no less than the shortest
+        # timeout. By default, 100 s count as 150 s, and 10 s as 60 s.
+        defrag_seconds = max(
+            self._deps.timing.timeout_floor, DURATION_SAFETY_FACTOR * expected_seconds
+        )
+        metrics = self._latest.metrics.get(member_id)
+        if not metrics or not metrics.compactions:
+            return defrag_seconds
+        mean_compaction_seconds = (metrics.compaction_seconds or 0.0) / metrics.compactions
+        return defrag_seconds + mean_compaction_seconds
+
     def file_growth(self, target: Target, member_id: int) -> FileGrowth:
         """Return how a member's file grows although it has free pages, which are too fragmented for the writes.
 
-        It must have grown so at least twice. Otherwise the result is a file that does not grow.
+        etcd does not report how much of the free space is unusable. So we take the least that was free since
+        the file first grew in this way. If it grew with 300 MB free, and the free space has since been down
+        to 200 MB, then the writes could use 100 MB after all, and 200 MB count as unusable.
         """
-        sizes = member_sizes(target, self._observations[-1][1], member_id)
-        fragmented = sizes.reclaimable
-        growths = list[int]()
+        sizes = member_sizes(target, self._latest, member_id)
+        growths_in_bytes = list[int]()
+        free_bytes_since_first_growth = list[int]()
         for before, after in self._pairs():
-            if (old := before.status(member_id)) and (new := after.status(member_id)):
-                free = old.db_size - old.db_size_in_use
-                # The file has grown, although the writes would have fitted into its free pages.
-                if new.db_size > old.db_size and _bytes_written(before, after) < free:
-                    growths.append(new.db_size - old.db_size)
-                if growths:
-                    fragmented = min(fragmented, free)
-        if not sizes.quota or len(growths) < 2 or not (write_rate := self._write_rate()):
-            return FileGrowth()
-        # A value takes at most twice its size in pages. More than that is what a compaction has copied.
-        rate = min(sum(growths) / self._span, 2 * write_rate)
-        return FileGrowth(sizes.quota - sizes.db_size, fragmented, rate)
+            old = before.status(member_id)
+            new = after.status(member_id)
+            if not old or not new:
+                continue
+            free_bytes = old.db_size - old.db_size_in_use
+            # The file has grown, although the writes would have fitted into its free pages.
+            if new.db_size > old.db_size and _bytes_written(before, after) < free_bytes:
+                growths_in_bytes.append(new.db_size - old.db_size)
+            if growths_in_bytes:
+                free_bytes_since_first_growth.append(free_bytes)
+        write_rate = self._write_rate()
+        if not sizes.quota or len(growths_in_bytes) < _MIN_GROWTHS or not write_rate:
+            return FileGrowth()  # A file that does not grow.
+        growth_rate = sum(growths_in_bytes) / self._window_seconds
+        return FileGrowth(
+            bytes_below_quota=sizes.quota - sizes.db_size,
+            unusable_free_bytes=min(sizes.reclaimable, *free_bytes_since_first_growth),
+            bytes_per_second=min(growth_rate, _MAX_FILE_BYTES_PER_WRITTEN_BYTE * write_rate),
+        )
 
     def seconds_until_file_full(self, target: Target, member_id: int) -> float:
-        """Return the seconds until a member's file is full. Pages freed since it grew count as usable."""
+        """Return the seconds until a member's file is full, if the writes first take its usable free pages.
+
+        With 250 MB free, of which 200 MB are unusable, the file has 50 MB more than its distance to the quota.
+        """
         file = self.file_growth(target, member_id)
-        freed = (
-            member_sizes(target, self._observations[-1][1], member_id).reclaimable
-            - file.unusable_free_bytes
-        )
-        return replace(file, bytes_below_quota=file.bytes_below_quota + freed).seconds_until_quota
+        free_bytes = member_sizes(target, self._latest, member_id).reclaimable
+        usable_free_bytes = free_bytes - file.unusable_free_bytes
+        bytes_left = file.bytes_below_quota + usable_free_bytes
+        return replace(file, bytes_below_quota=bytes_left).seconds_until_quota
 
     def bytes_until_next_compaction(self, member_id: int) -> float:
         """Return the bytes that will be written until the member's next compaction, or 0 if that is unknown.
 
         The interval between compactions is taken as their mean since the member started.
         """
-        metrics = self._observations[-1][1].metrics.get(member_id)
-        count = metrics.compactions or 0 if metrics else 0
-        if not (
-            metrics
-            and metrics.last_compaction_unix_time
-            and metrics.process_start_unix_time
-            and count > 1
-        ):
+        metrics = self._latest.metrics.get(member_id)
+        if not (metrics and metrics.last_compaction_unix_time and metrics.process_start_unix_time):
+            return 0.0
+        count = metrics.compactions or 0
+        if count <= 1:
             return 0.0
         interval = (metrics.last_compaction_unix_time - metrics.process_start_unix_time) / count
         passed = max(0.0, self._deps.clock.now().timestamp() - metrics.last_compaction_unix_time)
         return self._write_rate() * max(0.0, interval - passed)
 
     @property
-    def _span(self) -> float:
-        return self._observations[-1][0] - self._observations[0][0]
+    def _latest(self) -> ClusterStatus:
+        return self._observations[-1].status
+
+    @property
+    def _window_seconds(self) -> float:
+        return self._observations[-1].monotonic_time - self._observations[0].monotonic_time
 
     def _pairs(self) -> pairwise[tuple[ClusterStatus, ClusterStatus]]:
         return pairwise(observation for _, observation in self._observations)
 
     def _write_rate(self) -> float:
         """Return the bytes written a second: by /metrics, else by how the bytes in use have risen."""
-        if self._span < _SHORTEST_SPAN:
+        if self._window_seconds < _MIN_WINDOW_SECONDS:
             return 0.0
-        return sum(_bytes_written(*pair) for pair in self._pairs()) / self._span
+        return sum(_bytes_written(*pair) for pair in self._pairs()) / self._window_seconds
 
 
 def _bytes_written(before: ClusterStatus, after: ClusterStatus) -> int:
@@ -138,7 +171,8 @@ def _bytes_written(before: ClusterStatus, after: ClusterStatus) -> int:
     The leader is never the member that has just caught up, which would show its backlog as a burst.
     """
     member_id = after.leader
-    old, new = (each.metrics.get(member_id) for each in (before, after))
+    old = before.metrics.get(member_id)
+    new = after.metrics.get(member_id)
     if old and new and old.put_bytes is not None and new.put_bytes is not None:
         return max(0, new.put_bytes - old.put_bytes)
     then = before.status(member_id)

@@ -1,19 +1,18 @@
-"""Predicts how long a member's defragmentation takes, and decides whether it may take that long.
+"""Predicts how long a member's defragmentation, called its turn, takes, and decides whether it may begin.
 
-A *turn* is the defragmentation of one member. etcd answers no liveness probe meanwhile, so the kubelet restarts
-a member whose turn is too long. Nothing is then reclaimed, and a copy of the database may be left on the disk.
-So a turn is not begun if it is predicted to exceed its *budget*, the time that it may take.
+etcd answers no liveness probe during a turn, so the kubelet restarts a member whose turn is too long. Nothing
+is then reclaimed, and a copy of the database may be left on the disk. So `why_turn_is_refused` refuses a turn
+that is predicted to exceed its budget, which is what the user's `maxTurn` or else the probes allow.
 
-Earlier restarts count too. A restart is *explained* if the member was seen working until a time limit was near.
-Otherwise it is *unexplained* (`restart_is_unexplained` in the code), and may have had nothing to do
-with the turn.
+It also refuses to repeat a turn that has restarted the member before. But a restart may be a coincidence,
+so `defrag/member/turns.py`, which stores the past turns, takes each restart through these steps:
 
-The functions are pure. `defrag/member/turns.py` stores the history that they take, and
-`defrag/checks/duration.py` asks them.
-
-`probes.liveness_probes` is None if the member's liveness probes are unknown, and empty if it has none.
-`probes.api_server` says that an API server runs on its node. `controllers` is what the user has stated of the
-Kubernetes controllers, which exit if they cannot renew their Lease within `renew_deadline` seconds.
+1. When it happens, `restart_limit` gives the time after which the member really is restarted, which can
+   differ from the budget. If the member was not seen working until near that time, the restart is stored as
+   unexplained.
+2. Before a later turn, the history is filtered by `counts_when_full` under NOSPACE, and otherwise by
+   `counts_when_writable` and `is_expired_restart`. These drop the restarts that should not stop a turn.
+3. What remains goes to `predict`, and the member's last restart in it to `why_turn_is_refused`.
 """
 
 from __future__ import annotations
@@ -127,7 +126,7 @@ def as_if_cache_were_cold(turns: Sequence[PastTurn]) -> list[PastTurn]:
 
 
 def last_restart_of(member_id: int, history: Sequence[PastTurn]) -> PastTurn | None:
-    """Return the last turn of the history `history` in which the member restarted, or None."""
+    """Return the last turn of the history in which the member restarted, or None."""
     restarts = (
         turn for turn in reversed(history) if turn.member_id == member_id and turn.restarted
     )
@@ -139,7 +138,7 @@ def predict(
 ) -> TurnPrediction:
     """Predict how long a member's turn with `size` bytes in use takes.
 
-    The rate comes from the turns of this `run`, else from the history `history`, else it is assumed. If a time
+    The rate comes from the turns of this `run`, else from the history, else it is assumed. If a time
     limit has restarted this member, its rate in that turn is an upper bound: after 1 GB did not finish in 50 s,
     2 GB are predicted to take at least 100 s.
     """
@@ -152,18 +151,21 @@ def predict(
     # A turn that a restart cut short did not finish, so its `bytes_per_second` is too high. It can show that
     # etcd is slower than usual, never that it is faster.
     rates = [
-        t.bytes_per_second for t in large if not t.restarted or t.bytes_per_second < usual_rate
-    ][-TURNS_TO_MEASURE_RATE:]
-    rate = 0.0
-    if sum(turn.size for turn in run):
-        rate = sum(turn.size for turn in run) / max(0.001, sum(turn.seconds for turn in run))
+        turn.bytes_per_second
+        for turn in large
+        if not turn.restarted or turn.bytes_per_second < usual_rate
+    ]
+    run_bytes = sum(turn.size for turn in run)
+    measured_rate = 0.0
+    if run_bytes:
+        measured_rate = run_bytes / max(0.001, sum(turn.seconds for turn in run))
     elif rates:
-        rate = median(rates)
-    seconds = size / (rate or ASSUMED_BYTES_PER_SECOND)
+        measured_rate = median(rates[-TURNS_TO_MEASURE_RATE:])
+    seconds = size / (measured_rate or ASSUMED_BYTES_PER_SECOND)
     restart = last_restart_of(member_id, history)
     min_seconds = size / max(1.0, restart.bytes_per_second) if restart else 0.0
     return TurnPrediction(
-        max(seconds, min_seconds), is_rate_assumed=not rate and seconds >= min_seconds
+        max(seconds, min_seconds), is_rate_assumed=not measured_rate and seconds >= min_seconds
     )
 
 
@@ -176,14 +178,18 @@ def counts_when_full(
     turn: PastTurn, probes: Probes, controllers: ControllerDeadline | None
 ) -> bool:
     """Return whether a turn still counts under NOSPACE, when skipping its member keeps etcd read-only."""
-    # As on k3s: only the controllers' deadline explains the restart, and they have lost their Leases already.
-    by_controllers = _exits_with_controllers(probes, controllers)
-    return not (turn.restart_is_unexplained or (turn.restarted and by_controllers))
+    if turn.restart_is_unexplained:
+        return False
+    # On k3s, etcd exits when the controllers lose their Leases. Under NOSPACE they have lost them already,
+    # so such a restart is no reason to skip the member now.
+    return not (turn.restarted and _exits_with_controllers(probes, controllers))
 
 
 def controllers_renew_deadline(probes: Probes, stated: ControllerDeadline | None) -> float:
-    """Return the seconds without etcd after which the Kubernetes controllers exit. `stated` comes first."""
-    return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE_SECONDS
+    """Return the seconds without etcd after which the Kubernetes controllers lose their Leases, and exit."""
+    if stated:
+        return stated.renew_deadline
+    return probes.renew_deadline or RENEW_DEADLINE_SECONDS
 
 
 def budget_of(probes: Probes, max_turn: float | None, field: str) -> TurnBudget:
@@ -191,10 +197,10 @@ def budget_of(probes: Probes, max_turn: float | None, field: str) -> TurnBudget:
     if max_turn is not None:
         return TurnBudget(max_turn, field)
     if probes.liveness_probes is None:
-        return TurnBudget()
+        return TurnBudget()  # The probes are unknown.
     shortest = probes.shortest
     if shortest is None:
-        return TurnBudget(math.inf)
+        return TurnBudget(math.inf)  # The member is known to have no probe.
     return TurnBudget(shortest.tolerated_seconds, f"the liveness probe of {shortest.owner}")
 
 
@@ -220,12 +226,10 @@ def why_turn_is_refused(
 ) -> tuple[str, str] | None:
     """Return the reason and message if the turn must not begin, else None.
 
-    It must not if the prediction, with its reserve, exceeds the budget. After a `restart` of this member, it
-    must also fit into the time that the member had then, unless the budget is known to have changed. If that
-    restart is unexplained, the time is unknown, and the `size` in use must instead have shrunk by a third.
-    `field` is the name of the setting `maxTurn`, for the message.
+    `restart` is the member's last turn that ended in a restart, and `size` its present bytes in use. `field` is
+    the name of the setting `maxTurn`, for the message.
     """
-    needed = DURATION_SAFETY_FACTOR * prediction.seconds
+    needed_seconds = DURATION_SAFETY_FACTOR * prediction.seconds
     relax = "Relax the liveness probe for the time"
     if budget.source == CONTROLLERS_BUDGET_SOURCE:
         relax = "Raise it together with the leader election deadline of every controller and the scheduler"
@@ -233,35 +237,42 @@ def why_turn_is_refused(
         f"{relax}, give {field} another value, reduce what is in use, or "
         "defragment the member offline (docs/runbooks/run-waits-or-failed.md)"
     )
-    same_budget = restart is not None and budget.seconds in (None, restart.budget)
-    if (
-        restart is not None
-        and same_budget
-        and (
-            DURATION_SAFETY_FACTOR * size > restart.size
-            if restart.restart_is_unexplained
-            else needed > restart.seconds
-        )
-    ):
-        what = "may have restarted" if restart.restart_is_presumed else "restarted"
-        when = (
-            "in each of its last two defragmentations"
-            if restart.restart_is_repeated
-            else "in its last defragmentation"
-        )
-        after = (
-            "" if restart.restart_is_unexplained else f" after {rough_duration(restart.seconds)}"
-        )
+    if restart is not None and _would_restart_again(restart, budget, needed_seconds, size):
         return "MemberRestarted", (
-            f"it {what} {when},{after} on {restart.finished_at:%Y-%m-%d}, and no change of its time limit "
+            f"{_describe_restart(restart)}, and no change of its time limit "
             f"is known: {prediction}. {remedy}"
         )
-    if budget.seconds is not None and needed > budget.seconds:
+    if budget.seconds is not None and needed_seconds > budget.seconds:
         return "TurnTooLong", (
-            f"{prediction}, {rough_duration(needed)} with a reserve, and {budget.source} allows "
+            f"{prediction}, {rough_duration(needed_seconds)} with a reserve, and {budget.source} allows "
             f"{rough_duration(budget.seconds)}. {remedy}"
         )
     return None
+
+
+def _would_restart_again(
+    restart: PastTurn, budget: TurnBudget, needed_seconds: float, size: int
+) -> bool:
+    """Return whether too little has changed since this restart to expect a better outcome."""
+    budget_has_changed = budget.seconds is not None and budget.seconds != restart.budget
+    if budget_has_changed:
+        return False
+    if restart.restart_is_unexplained:
+        # We do not know how much time the member had, so its data must have shrunk by a third instead.
+        return DURATION_SAFETY_FACTOR * size > restart.size
+    return needed_seconds > restart.seconds
+
+
+def _describe_restart(restart: PastTurn) -> str:
+    """Return a text such as "it restarted in its last defragmentation, on 2026-03-01"."""
+    what = "may have restarted" if restart.restart_is_presumed else "restarted"
+    when = (
+        "in each of its last two defragmentations"
+        if restart.restart_is_repeated
+        else "in its last defragmentation"
+    )
+    after = "" if restart.restart_is_unexplained else f" after {rough_duration(restart.seconds)}"
+    return f"it {what} {when},{after} on {restart.finished_at:%Y-%m-%d}"
 
 
 def restarted_message(seconds: float, size: int, *, presumed: bool) -> str:
@@ -292,10 +303,12 @@ def restart_limit(
     """
     if _exits_with_controllers(probes, controllers):
         return controllers_renew_deadline(probes, controllers)
-    return budget_of(probes, max_turn if probes.liveness_probes is None else None, "").seconds
+    if probes.liveness_probes is None:
+        return max_turn
+    return budget_of(probes, max_turn=None, field="").seconds
 
 
-def is_explained(seconds: float, limit: float | None) -> bool:
+def is_near_limit(seconds: float, limit: float | None) -> bool:
     """Return whether `seconds` are near enough to `limit` to explain a restart: over 40 s of 60 s."""
     return limit is not None and DURATION_SAFETY_FACTOR * seconds > limit
 
@@ -331,8 +344,8 @@ def counts_when_writable(turn: PastTurn, limit: float | None) -> bool:
     if not turn.restart_is_unexplained or turn.restart_is_repeated:
         return True
     if limit is None:
-        # Without a known limit, compare with the defaults of a Kubernetes liveness probe.
-        return turn.restart_is_presumed or is_explained(
-            turn.seconds, Probe(owner="").tolerated_seconds
-        )
+        # No limit is known to compare with. The restart then counts if it was only presumed, or came
+        # late enough for a liveness probe with the defaults of Kubernetes to have caused it.
+        default_limit = Probe(owner="").tolerated_seconds
+        return turn.restart_is_presumed or is_near_limit(turn.seconds, default_limit)
     return limit <= turn.seconds <= 2 * limit + _RESTART_SECONDS

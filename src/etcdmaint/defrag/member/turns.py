@@ -37,7 +37,7 @@ from etcdmaint.defrag.duration.turn_limit import (
     counts_when_full,
     counts_when_writable,
     is_expired_restart,
-    is_explained,
+    is_near_limit,
     last_restart_of,
     predict,
     recent_turns,
@@ -242,7 +242,7 @@ class TurnHistory:
         probes = await self.probes(turn.member_id)
         limit = self._restart_limit(probes)
         # For example, a limit of 60 s explains the restart if the member was seen working for over 40 s.
-        unexplained = not is_explained(turn.seconds, limit)
+        unexplained = not is_near_limit(turn.seconds, limit)
         if unexplained and limit is not None:
             # We may just have lost sight of the member early. Store the upper bound instead, so that
             # `turns_that_count` can tell whether the member could have reached the limit.

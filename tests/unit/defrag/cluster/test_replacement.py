@@ -36,8 +36,8 @@ SILENT = UnreachableReason.CONNECT_TIMEOUT
     ],
 )
 def test_an_etcd_is_gone_only_by_evidence_or_by_a_choice(voters, by_itself, with_changed_endpoints):
-    assert is_gone(voters, is_redirected=False) is by_itself
-    assert is_gone(voters, is_redirected=True) is with_changed_endpoints
+    assert is_gone(voters, endpoints_were_changed=False) is by_itself
+    assert is_gone(voters, endpoints_were_changed=True) is with_changed_endpoints
 
 
 @pytest.mark.parametrize(("host", "is_given_up"), [("old", False), ("new", True)])
