@@ -1,17 +1,13 @@
-"""Puts quota protection on hold before a writer's raft log exhausts a member's disk or memory.
+"""Stops quota protection from acting when further writes could exhaust a member's disk or memory.
 
-NOSPACE stops a fast writer, and so limits the raft log. Protection lifts that limit in two ways: an *early
-compaction* drops history before etcd is full, and a *rescue* compacts, defragments and disarms the alarm
-afterwards. So both ask this guard first. It asks whether every member can take one more *fill*: all that
-clients can write until NOSPACE. If one cannot, protection is *on hold*, and lets etcd fill.
+Every write goes into the raft log, which no compaction shortens. NOSPACE stops a fast writer, and so limits
+that log. Protection removes this limit when it compacts before etcd is full, and when it rescues a full etcd by
+compacting, defragmenting and disarming the alarm. So before either, it asks this guard whether every member can
+take another fill of the quota, that is, all that clients can write until the next NOSPACE. If one cannot,
+protection goes on hold: it lets etcd run full, and leaves it so for a person.
 
-This file collects the members' /metrics and what is known of the writes, and `health/room/next_fill.py`
-decides. A hold under NOSPACE is stored in etcd, for other replicas and for this one's successor. One that rests
-only on an unknown size is never stored, so it ends as soon as that size is stated.
-
-Under NOSPACE no put is possible, so a hold is recorded by deleting most *tickets*, the keys that serve as the
-lock then. `tickets.hold_is_recorded` says that this was done. `ANY_OVERLOAD` stands for the unknown reason of a
-hold that is recorded, but that our own readings do not explain.
+This file collects the members' /metrics and the size of the writes, and keeps track of the hold. The arithmetic
+is in `health/room/next_fill.py`, which returns an `Overload` for a member that would run out of either.
 """
 
 from __future__ import annotations
@@ -21,6 +17,7 @@ import math
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import IncidentCause
@@ -49,18 +46,22 @@ from etcdmaint.protection.recent_writes import PastWrites, RecentWrites, read_pa
 from etcdmaint.protection.sampler import ClusterSampler
 from etcdmaint.protection.unknown_sizes import UnknownSizes, unknown_sizes
 
-# Seconds between two readings, and after one has failed.
-_INTERVAL = 1.0
-_RETRY = 10.0
-# Seconds. A busy member misses a reading now and then, and that must not begin a hold.
-_READING_MAX_AGE = 600.0
-# Seconds for which a hold stays in force without a new `check_before_compaction`, as between two early
-# compactions.
-_HOLD_MAX_AGE = 60.0
-# Seconds after which a hold for an unknown size is decided anew, although that size is still unknown.
-_UNSTORED_MAX_AGE = 30.0
-# Seconds for which a reading of the history is used again.
-_PAST_MAX_AGE = 15.0
+_METRICS_INTERVAL_SECONDS = 1.0
+_METRICS_RETRY_SECONDS = 10.0
+# A busy member misses a reading now and then, and that must not begin a hold.
+_READING_MAX_AGE_SECONDS = 600.0
+# While etcd accepts writes, a hold lapses unless it is confirmed within this time.
+_HOLD_MAX_AGE_SECONDS = 60.0
+# A hold for an unknown volume or memory size is decided anew after this time, even if nothing was stated.
+_UNKNOWN_SIZE_RECHECK_SECONDS = 30.0
+_PAST_WRITES_MAX_AGE_SECONDS = 15.0
+
+
+class _MetricsReading(NamedTuple):
+    read_at: float
+    total_written_bytes: float
+    """What clients had written by then."""
+    metrics: MemberMetrics
 
 
 class RaftLogGuard:
@@ -80,16 +81,15 @@ class RaftLogGuard:
         self.writes = RecentWrites()
         self._clock = clock
         self._sampler = sampler
-        self._due: dict[int, float] = {}
-        # Each with its time, and with `writes.total_bytes` at that time.
-        self._readings: dict[int, tuple[float, float, MemberMetrics]] = {}
+        self._metrics_due_at: dict[int, float] = {}
+        self._readings: dict[int, _MetricsReading] = {}
         self._hold: Overload | None = None
-        self._fields = SettingNames()
-        # Whether the hold was decided under NOSPACE.
-        self._is_left_full = False
-        self._unknown = UnknownSizes(self._fields)
-        self._past = PastWrites()
-        self._checked_at = self._past_read_at = -math.inf
+        self._setting_names = SettingNames()
+        self._holds_under_nospace = False
+        self._unknown_at_last_check = UnknownSizes(self._setting_names)
+        self._past_writes = PastWrites()
+        self._past_writes_read_at = -math.inf
+        self._checked_at = -math.inf
 
     @property
     def hold(self) -> Condition | None:
@@ -99,26 +99,38 @@ class RaftLogGuard:
         """
         if (overload := self._hold) is None:
             return None
-        reason = NotProtected.LOG_IN_MEMORY if overload.is_about_memory else NoDiskSpace.reason
-        if overload.size_is_unknown:
+        reason: str
+        if overload is ANY_OVERLOAD:
+            reason = NotProtected.HOLDS
+        elif overload.size_is_unknown:
             reason = NotProtected.SIZE_UNKNOWN
+        elif overload.is_about_memory:
+            reason = NotProtected.LOG_IN_MEMORY
+        else:
+            reason = NoDiskSpace.reason
         why = describe_overload(
-            overload, self._fields, _describe_writer(self.cause), is_full=bool(self._sampler.alarms)
+            overload,
+            self._setting_names,
+            _describe_writer(self.cause),
+            is_full=bool(self._sampler.alarms),
         )
-        return Condition(False, NotProtected.HOLDS if overload is ANY_OVERLOAD else reason, why)
+        return Condition(False, reason, why)
 
     def end_outdated_hold(self) -> None:
-        """While etcd accepts writes: end an outdated hold."""
-        if self._is_left_full or self._clock.monotonic() - self._checked_at >= _HOLD_MAX_AGE:
+        """End a hold from the time of NOSPACE, or one that has lapsed. Call it while etcd accepts writes."""
+        if (
+            self._holds_under_nospace
+            or self._clock.monotonic() - self._checked_at >= _HOLD_MAX_AGE_SECONDS
+        ):
             self._hold = None
-            self._is_left_full = False
+            self._holds_under_nospace = False
 
     async def check_before_compaction(
         self, cluster: ClusterClient, member: MemberClient, target: Target, fill: NextFill
     ) -> Condition | None:
         """Before an early compaction: return the `hold` if a member cannot take the `fill` that it allows."""
         await self._read_metrics(cluster)
-        self._hold = await self._overload(member, target, fill, fill.live)
+        self._hold = await self._find_overload(member, target, fill, fill.live)
         self._checked_at = self._clock.monotonic()
         return self.hold
 
@@ -134,130 +146,156 @@ class RaftLogGuard:
     ) -> Condition | None:
         """Under NOSPACE: return the `hold`, or None if a rescue may begin. Raises EtcdError.
 
-        A new hold by a known size is recorded in etcd by deleting tickets, the keys that serve as the lock
-        under NOSPACE. It then lasts until a person ends it, even if that size is corrected.
+        A new hold is recorded in etcd, so that other replicas and our successor respect it too. A full etcd
+        accepts deletions but no puts, so the record is made by deleting most of the tickets, the keys that
+        were written in advance to serve as a lock under NOSPACE. Such a hold lasts until a person ends it.
+        A hold that is due only to an unknown volume or memory size is not recorded, so that it can end as
+        soon as that size is stated.
 
-        `live` are functions that return the size of the live data, each more exact than the one before. The
-        next is called only to confirm a hold. `takes_over`: if the lock is still held, its holder has made no
-        progress for so long that it counts as gone.
-
-        The cases, in order:
-
-        1. Our hold is in force already: return it.
-        2. A rescue is under way, and etcd records no hold: return None.
-        3. etcd records a hold that is new to us: adopt it.
-        4. We have just found that a size is lacking, and it still is: return that hold.
-        5. Otherwise begin a hold if the next fill overloads a member, even by the measured live data.
+        `live` are functions that measure the live data, each more exactly than the one before. With
+        `takes_over`, a lock that is still held is ignored, because its holder has long made no progress.
         """
         tickets = Tickets()
         with suppress(PermissionDenied):
             tickets = await read_tickets(member, timeout=timeout)
-        # The hold is in force already: etcd records it, or has no tickets that we can read to record it with.
-        is_final = self._is_left_full and not (self._hold and self._hold.size_is_unknown)
-        if is_final and (tickets.hold_is_recorded or not tickets.count):
+        is_recorded_or_cannot_be = tickets.hold_is_recorded or not tickets.count
+        if self._holds_under_nospace and not self._waits_for_size and is_recorded_or_cannot_be:
             return self.hold
+
         sizes = sizes_for_fill(
             self._sampler.without_disproved_settings(target), self._sampler.observation
         )
         quota = smallest_quota(each.quota for each in sizes)
-        limit = HEADROOM_LIMIT * quota
         is_locked = tickets.held and not takes_over
-        is_under_way = is_locked or has_defragmented_a_member(sizes, tickets)
-        # No hold begins while a rescue has the lock, or has defragmented some members
-        # (`has_defragmented_a_member`). etcd keeps a refused write out of its log only while the file is at the
-        # quota. A defragmented member is below it, so its log grows even under NOSPACE, and a hold would not
-        # protect it.
-        if is_under_way and not tickets.hold_is_recorded:
-            self._hold = None
-            self._is_left_full = False
-            return None
+        is_rescue_under_way = is_locked or has_defragmented_a_member(sizes, tickets)
+        if is_rescue_under_way and not tickets.hold_is_recorded:
+            # It is too late for a hold. etcd keeps a refused write out of its log only while the file is at
+            # the quota, so the log of a defragmented member grows even under NOSPACE.
+            return self._set_hold_under_nospace(None)
+
         unknown = unknown_sizes(target, self._sampler.observation)
-        is_recent = self._clock.monotonic() - self._checked_at < _UNSTORED_MAX_AGE
-        is_unchanged = is_recent and unknown == self._unknown and not tickets.hold_is_recorded
-        if self._is_left_full and self._hold and self._hold.size_is_unknown and is_unchanged:
+        is_recent = self._clock.monotonic() - self._checked_at < _UNKNOWN_SIZE_RECHECK_SECONDS
+        is_unchanged = unknown == self._unknown_at_last_check and not tickets.hold_is_recorded
+        if self._waits_for_size and is_recent and is_unchanged:
             return self.hold
-        self._unknown = unknown
+        self._unknown_at_last_check = unknown
         self._checked_at = self._clock.monotonic()
+
         overload = None
-        # Some file is above 90 % of the quota. Assume the worst fill first: the live data is not measured yet.
         if count_full_files(sizes):
+            # Assume the worst fill first, because the live data is not measured yet.
             await self._read_metrics(cluster)
-            overload = await self._overload(member, target, NextFill.after_rescue(quota), 0)
+            worst_fill = NextFill.after_rescue(quota)
+            overload = await self._find_overload(member, target, worst_fill, live_bytes=0)
         if tickets.hold_is_recorded:
-            overload = ANY_OVERLOAD if overload is None or overload.size_is_unknown else overload
-        else:
-            # More live data leaves less room for writes, so a measured size can clear the overload. A size of 0
-            # changes nothing, and one above `limit` counts only from the most exact function.
-            for measure in live:
-                if overload and 0 < (size := await measure()) <= limit:
-                    fill = NextFill.after_rescue(quota, size)
-                    overload = await self._overload(member, target, fill, size)
-                elif overload and size and measure is live[-1]:
-                    overload = None  # Live data is too large for a rescue, so no next fill comes.
-            if overload and not (
-                overload.size_is_unknown or await _store(member, tickets, timeout)
-            ):
+            # Adopt the recorded hold. If our own readings do not explain it, give a general reason.
+            if overload is None or overload.size_is_unknown:
+                overload = ANY_OVERLOAD
+        elif overload:
+            overload = await self._recheck_with_live_data(overload, member, target, quota, live)
+            must_record = overload is not None and not overload.size_is_unknown
+            if must_record and not await _record_hold_if_still_full(member, tickets, timeout):
                 overload = None
+        return self._set_hold_under_nospace(overload)
+
+    @property
+    def _waits_for_size(self) -> bool:
+        """Whether etcd is left full only because the size of a volume or of the memory is unknown."""
+        return self._holds_under_nospace and self._hold is not None and self._hold.size_is_unknown
+
+    def _set_hold_under_nospace(self, overload: Overload | None) -> Condition | None:
         self._hold = overload
-        self._is_left_full = overload is not None
+        self._holds_under_nospace = overload is not None
         return self.hold
 
-    async def _overload(
-        self, member: MemberClient, target: Target, fill: NextFill, live: int
+    async def _recheck_with_live_data(
+        self,
+        worst_case: Overload,
+        member: MemberClient,
+        target: Target,
+        quota: int,
+        measures: Sequence[Callable[[], Awaitable[int]]],
     ) -> Overload | None:
-        """Return what a member would run out of during this fill, or None. `live` is 0 if it is not known."""
-        since = self._clock.monotonic() - _READING_MAX_AGE
+        """Return the overload that remains once the live data is measured, or None.
+
+        More live data leaves less room for writes, so the next fill is smaller than in the worst case.
+        """
+        overload: Overload | None = worst_case
+        for measure in measures:
+            live_bytes = await measure()
+            if 0 < live_bytes <= HEADROOM_LIMIT * quota:
+                fill = NextFill.after_rescue(quota, live_bytes)
+                overload = await self._find_overload(member, target, fill, live_bytes)
+                if overload is None:
+                    return None
+            elif live_bytes and measure is measures[-1]:
+                # By the most exact measure, live data is too large for a rescue, so no next fill comes.
+                return None
+        return overload
+
+    async def _find_overload(
+        self, member: MemberClient, target: Target, fill: NextFill, live_bytes: int
+    ) -> Overload | None:
+        """Return what a member would run out of during this fill, or None. `live_bytes` is 0 if unknown."""
+        since = self._clock.monotonic() - _READING_MAX_AGE_SECONDS
         readings = dict[int, MemberMetrics]()
-        unread = 0.0
-        for member_id, (at, total, metrics) in self._readings.items():
-            if at > since and member_id in self._sampler.sizes:
-                readings[member_id] = metrics
-                unread = max(unread, self.writes.total_bytes - total)
-        # What was written after a reading is not in it, so it counts with the fill.
-        fill = replace(fill, writes=fill.writes + int(unread))
+        bytes_since_reading = 0.0
+        for member_id, reading in self._readings.items():
+            if reading.read_at > since and member_id in self._sampler.sizes:
+                readings[member_id] = reading.metrics
+                written = self.writes.total_bytes - reading.total_written_bytes
+                bytes_since_reading = max(bytes_since_reading, written)
+        # The /metrics do not show what was written after they were read, so that counts with the fill.
+        fill = replace(fill, writes=fill.writes + int(bytes_since_reading))
         observation = replace(self._sampler.observation, metrics=readings)
-        # `without_disproved_settings` drops a stated volume size that is smaller than etcd's file, and so must
-        # be wrong.
         target = self._sampler.without_disproved_settings(target)
-        self._fields = target.setting_names
+        self._setting_names = target.setting_names
         # The sampler keeps the /metrics that show a quota for longer than `readings` does.
         sizes = sizes_for_fill(target, self._sampler.observation)
         quota = smallest_quota(each.quota for each in sizes)
 
-        def first(entry: float | None) -> Overload | None:
-            writer = replace(self.writes.writer, entry_bytes=entry)
+        def overload_for(entry_bytes: float | None) -> Overload | None:
+            writer = replace(self.writes.writer, entry_bytes=entry_bytes)
             return next(iter(overloads(target, observation, quota, fill, writer)), None)
 
-        sampled = self.writes.writer.entry_bytes
+        # How long the log gets depends on the size of its entries. If we have watched etcd fill, we know it.
+        watched_entry_bytes = self.writes.writer.entry_bytes
         if self.writes.has_seen_filling_writes:
-            return first(sampled)
-        # The history is read only if entries of an unknown size would not fit.
-        if first(None) is None and first(sampled) is None:
+            return overload_for(watched_entry_bytes)
+        # Otherwise etcd's history shows it. That read is spared if even entries of an unknown size fit.
+        if overload_for(None) is None and overload_for(watched_entry_bytes) is None:
             return None
-        if self._clock.monotonic() - self._past_read_at > _PAST_MAX_AGE:
-            # A compaction of the full etcd drops the history, and the writer is still the same.
+        if self._clock.monotonic() - self._past_writes_read_at > _PAST_WRITES_MAX_AGE_SECONDS:
+            # If a compaction has dropped the history, keep the earlier result: the writer is the same.
             if (read := await read_past_writes(member)).latest_bytes_per_revision:
-                self._past = read
-            self._past_read_at = self._clock.monotonic()
+                self._past_writes = read
+            self._past_writes_read_at = self._clock.monotonic()
         in_use = max(each.db_size_in_use for each in sizes)
-        past = self._past.raft_entry_bytes(in_use, live, quota)
-        return first(max(filter(None, (sampled, past)), default=None))
+        past_entry_bytes = self._past_writes.raft_entry_bytes(in_use, live_bytes, quota)
+        known_sizes = [size for size in (watched_entry_bytes, past_entry_bytes) if size]
+        return overload_for(max(known_sizes, default=None))
 
     async def _read_metrics(self, cluster: ClusterClient) -> None:
         """Read the /metrics of the members that are due."""
         now = self._clock.monotonic()
-        due_members = [each for each in self._sampler.sizes if now >= self._due.get(each, now)]
+        due_members = [
+            each for each in self._sampler.sizes if now >= self._metrics_due_at.get(each, now)
+        ]
         responses = await asyncio.gather(
             *(cluster.metrics(each, timeout=METRICS_SECONDS) for each in due_members)
         )
         now = self._clock.monotonic()
         for member_id, metrics in zip(due_members, responses, strict=True):
-            self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
+            self._metrics_due_at[member_id] = now + (
+                _METRICS_INTERVAL_SECONDS if metrics else _METRICS_RETRY_SECONDS
+            )
             if metrics:
-                self._readings[member_id] = now, self.writes.total_bytes, metrics
+                self._readings[member_id] = _MetricsReading(now, self.writes.total_bytes, metrics)
 
 
-async def _store(member: MemberClient, tickets: Tickets, timeout: float) -> bool:
+async def _record_hold_if_still_full(
+    member: MemberClient, tickets: Tickets, timeout: float
+) -> bool:
     """Record a hold, and return whether that has worked. Another client's rescue may have come first."""
     is_still_full = bool((await member.status(timeout=timeout)).errors)
     return is_still_full and await record_hold(member, tickets, timeout=timeout)

@@ -1,8 +1,9 @@
 """Runs quota protection for one cluster without Kubernetes, for `etcdmaint protect`.
 
-Next to the protector's loop, it warns of floods of new objects, and can compact regularly.
-
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+The main loop keeps the connection, and repeats the step of a `Protector`. That step samples etcd, compacts it
+before it is full, and rescues a full one by compacting, defragmenting and disarming NOSPACE. Everything else
+runs in background tasks, so that a slow response cannot delay a rescue: the regular compaction, the warning of
+a flood of new objects, and two periodic reads.
 """
 
 from __future__ import annotations
@@ -28,18 +29,17 @@ from etcdmaint.protection.protector import AllowedActions, FindCause, Protector
 from etcdmaint.protection.rescue.copies import RoundDiskCheck
 from etcdmaint.task_group import TaskGroup
 
-# Seconds.
-_RETRY = 5.0
-_REFRESH = 60.0
-_SCRAPE = 30.0
+_RETRY_SECONDS = 5.0
+_REFRESH_SECONDS = 60.0
+_SCRAPE_SECONDS = 30.0
 
 
 class ProtectionService:
     """Keeps the connection and the loops for one cluster, until `deps.stop` is set.
 
     An etcd that does not answer is waited for. `interval` is the seconds between two regular compactions, or 0
-    for none. `metrics` has the members' latest /metrics if a volume size is stated: they show the size of the
-    raft logs.
+    for none. The command reads `metrics` for its own reports. It has the members' latest /metrics, which show
+    the size of the raft logs, and is filled only if a volume size is stated.
     """
 
     def __init__(
@@ -58,12 +58,12 @@ class ProtectionService:
         self._deps = deps
         self._allowed = allowed
         self._compactors = compactors
-        self._interval = interval
+        self._compaction_seconds = interval
         self._connection = ClusterConnection(deps.timing.dial_timeout, None, connect)
         self._participant: Participant | None = None
-        self._check = RoundDiskCheck(deps.clock, deps.timing.rpc_timeout)
+        self._disk_check = RoundDiskCheck(deps.clock, deps.timing.rpc_timeout)
         self._refreshed_at = -math.inf
-        self._logged: set[int] = set()
+        self._logged_member_ids: set[int] = set()
 
     @property
     def cluster(self) -> ClusterClient | None:
@@ -74,31 +74,34 @@ class ProtectionService:
         """Repeat the protector's step until stopped. A rescue first finishes its present member."""
         async with self._connection, TaskGroup() as group:
             compacting = group.create_task(self._compactors.run())
-            recognizing = group.create_task(self._note_kube_system())
+            fingerprinting = group.create_task(self._refresh_fingerprint())
             watching = group.create_task(self._watch_for_floods())
             scraping = group.create_task(self._scrape())
             while not self._deps.stop.is_set():
                 await wait_for_event(self._deps.clock, await self._step(), self._deps.stop)
             compacting.cancel()
-            recognizing.cancel()
+            fingerprinting.cancel()
             watching.cancel()
             scraping.cancel()
 
     async def _scrape(self) -> None:
-        """Read /metrics in a task of its own, so that a slow response delays no rescue."""
+        """Keep `metrics` current. A member that does not answer keeps its last reading."""
         while True:
-            await self._deps.clock.sleep(_SCRAPE if self.metrics else _RETRY)
+            await self._deps.clock.sleep(_SCRAPE_SECONDS if self.metrics else _RETRY_SECONDS)
             with contextlib.suppress(EtcdmaintError):
-                if (await self._deps.environment.look()).has_volume_size and (
-                    cluster := self.cluster
-                ):
+                target = await self._deps.environment.look()
+                if target.has_volume_size and (cluster := self.cluster):
                     self.metrics = {
                         each.id: await cluster.metrics(each.id) or self.metrics.get(each.id)
                         for each in cluster.members
                     }
 
-    async def _note_kube_system(self) -> None:
-        """Keep the cluster's fingerprint current, in a task of its own, so that the read delays no rescue."""
+    async def _refresh_fingerprint(self) -> None:
+        """Keep reading the kube-system Namespace, by which this etcd is recognized if its cluster ID changes.
+
+        A restore can change that ID, but so can somebody else's etcd at the same address, which we must not
+        touch. The connection remembers what tells the two apart. Without such a memory, this task ends.
+        """
         while True:
             with contextlib.suppress(EtcdmaintError):
                 if cluster := self.cluster:
@@ -108,7 +111,7 @@ class ProtectionService:
                     voters = voter_clients(cluster).values()
                     now = self._deps.clock.monotonic()
                     await known.refresh_kube_system_digest(cluster.cluster_id, voters, now)
-            await self._deps.clock.sleep(_RETRY)
+            await self._deps.clock.sleep(_RETRY_SECONDS)
 
     async def _watch_for_floods(self) -> None:
         """Poll for a flood of new objects, and log a warning when one begins."""
@@ -133,42 +136,49 @@ class ProtectionService:
         try:
             target = await self._deps.environment.look()
             cluster = await self._connection.connect(target)
-            # A member that was away is dialled again only by a refresh.
-            is_member_missing = len(self.protector.sampler.sizes) < len(cluster.members)
-            interval = _RETRY if is_member_missing else _REFRESH
-            # `is_quota_near`: etcd is minutes from its quota, and a refresh must not delay the next sample.
-            due = now - self._refreshed_at >= interval and not self.protector.is_quota_near
-            if due or not self.protector.sampler.sizes:
+            if self._is_refresh_due(cluster, now):
                 await cluster.refresh()
                 self._refreshed_at = now
         except EtcdmaintError as error:
             # The next connection also finds a cluster that was restored under another ID.
             await self._connection.close()
             self.protector.note_unreachable(Condition(False, error.reason, str(error)))
-            return _RETRY
-        if self._interval:
-            # Also compact at an interval, by the election among all compactors. Our rounds first check the room
-            # in the quota and on the disk.
-            self._participant = self._participant or Participant(cluster, self._interval)
-            self._participant.cluster = cluster
-            self._participant.has_room = partial(
-                self.protector.has_room_to_compact, cluster, target
-            )
-            self._participant.require_room = partial(self._check.require_room, cluster, target)
-            self._compactors.join(self._participant)
+            return _RETRY_SECONDS
+        if self._compaction_seconds:
+            self._join_regular_compaction(cluster, target)
         pause = await self.protector.step(cluster, target, self._allowed)
         self._log_hosts(target)
         return pause
 
+    def _is_refresh_due(self, cluster: ClusterClient, now: float) -> bool:
+        """Whether to read the member list anew, which also dials the members that were away."""
+        answering = len(self.protector.sampler.sizes)
+        if not answering:
+            return True
+        interval = _RETRY_SECONDS if answering < len(cluster.members) else _REFRESH_SECONDS
+        # While etcd is minutes from its quota, a refresh must not delay the next sample.
+        return now - self._refreshed_at >= interval and not self.protector.is_quota_near
+
+    def _join_regular_compaction(self, cluster: ClusterClient, target: Target) -> None:
+        """Register this cluster with the background compactor, or update its connection and settings."""
+        if self._participant is None:
+            self._participant = Participant(cluster, self._compaction_seconds)
+        self._participant.cluster = cluster
+        # A compaction copies pages before it frees any. The copies must fit into the quota, or else that
+        # compaction is skipped. Under NOSPACE they must fit on the disks, or else the second check raises.
+        self._participant.has_room = partial(self.protector.has_room_to_compact, cluster, target)
+        self._participant.require_room = partial(self._disk_check.require_room, cluster, target)
+        self._compactors.join(self._participant)
+
     def _log_hosts(self, target: Target) -> None:
-        """Log the sizes that count for each member's host, once, after that member's first answer."""
+        """Log the memory and volume size that we assume for each member, once, after its first answer."""
         sampler = self.protector.sampler
-        if not (new := sampler.sizes.keys() - self._logged):
+        if not (new := sampler.sizes.keys() - self._logged_member_ids):
             return
-        self._logged |= new
-        for member_id, host in hosts_of(
-            sampler.without_disproved_settings(target), sampler.observation
-        ).items():
+        self._logged_member_ids |= new
+        # A stated size that the samples have shown to be wrong is not used, so it is not logged either.
+        believed = sampler.without_disproved_settings(target)
+        for member_id, host in hosts_of(believed, sampler.observation).items():
             if member_id in new:
                 message = (
                     f"The memory of member {sampler.observation.name(member_id)} is "

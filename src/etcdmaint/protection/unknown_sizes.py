@@ -1,9 +1,12 @@
-"""Finds out whether the members' volume or memory is unknown, and says what that limits and what to set.
+"""Tells the user that the size of etcd's volume or memory is unknown, what that limits, and what to set.
 
-An unknown size limits only what lets a writer go on without a person. Without either size, history is compacted
-early, and a full etcd is rescued, only if the writer's raft log needs no more than NOSPACE alone admits. The
-raft log guard decides that. Without the volume's size, a full etcd is not rescued or compacted at all, because
-the pages that a compaction copies can fill the disk.
+NOSPACE stops a fast writer before its raft log exhausts a member's disk or memory. Quota protection lets that
+writer go on, by compacting before etcd is full, or by rescuing a full etcd (compact, defragment, disarm). To
+know that this is safe, it needs both sizes. If one is missing, it acts only for writers of small values, whose
+log stays as short as it could get without protection. If the volume's size is missing, a full etcd is not
+rescued or compacted at all, because the pages that a compaction copies can fill the disk.
+
+Those limits are enforced elsewhere. This file finds out which sizes are missing, and words the messages.
 """
 
 from __future__ import annotations
@@ -31,8 +34,11 @@ class UnknownSizes:
         return self.volume or self.memory
 
     @property
-    def _volume_field(self) -> str:
-        """The field without its object, which the memory's field names too."""
+    def _short_volume_setting(self) -> str:
+        """The volume's setting without its object, for a phrase in which the memory's setting names it.
+
+        "spec.volumeSize of the EtcdConnection" gives "spec.volumeSize". A flag stays whole.
+        """
         return self.setting_names.volume_size.partition(" of ")[0]
 
     def __str__(self) -> str:
@@ -40,7 +46,7 @@ class UnknownSizes:
         if self.volume and self.memory:
             return (
                 "the sizes of etcd's volume and memory are not known: "
-                f"set {self._volume_field} and {self.setting_names.memory_size}"
+                f"set {self._short_volume_setting} and {self.setting_names.memory_size}"
             )
         if self.volume:
             return f"the size of etcd's volume is not known: set {self.setting_names.volume_size}"
@@ -49,26 +55,33 @@ class UnknownSizes:
     def condition_before_outage(self, *, compacts_early: bool, rescues: bool) -> Condition:
         """Return the condition Protected while etcd accepts writes, given the actions that are turned on."""
         sentences = [f"Not protected, because {self}."]
-        if self.volume and self.memory and self.setting_names == SettingNames():
+        are_settings_flags = self.setting_names == SettingNames()
+        if self.volume and self.memory and are_settings_flags:
             sentences.append("On a member's host, root and etcd's user need neither flag.")
         if self.volume:
             sentences.append("Until then, a full etcd is neither rescued nor compacted.")
-        limited = {"Early compaction": compacts_early, "The rescue": rescues and not self.volume}
-        sentences += (
-            f"{action} works only for writers of small values."
-            for action, is_on in limited.items()
-            if is_on
-        )
+        if compacts_early:
+            sentences.append("Early compaction works only for writers of small values.")
+        if rescues and not self.volume:
+            sentences.append("The rescue works only for writers of small values.")
         return Condition(False, NotProtected.SIZE_UNKNOWN, " ".join((*sentences, _NOT_LIMITED)))
 
     def added_to(self, obstacle: Condition) -> Condition:
-        """Return the obstacle with a sentence on the missing fields that it does not name yet."""
-        rest = replace(
+        """Append the missing settings to a condition that says why protection does not act.
+
+        The user should learn of all of them at once. The condition may itself be about one missing size, so a
+        setting that its message names already is not repeated.
+        """
+        unmentioned = replace(
             self,
-            volume=self.volume and self._volume_field not in obstacle.message,
+            volume=self.volume and self._short_volume_setting not in obstacle.message,
             memory=self.memory and self.setting_names.memory_size not in obstacle.message,
         )
-        return replace(obstacle, message=f"{obstacle.message} Also, {rest}.") if rest else obstacle
+        return (
+            replace(obstacle, message=f"{obstacle.message} Also, {unmentioned}.")
+            if unmentioned
+            else obstacle
+        )
 
     @property
     def advice_when_full(self) -> str:

@@ -1,14 +1,11 @@
-"""Tests whether a guessed user is the one whose new objects flood etcd. Pure.
+"""Tests whether a suspected user is the one whose new objects flood etcd. Does no I/O.
 
-Stored objects do not name their user. So the first brake on a guessed one, the *test brake*, is short and ends
-by itself. A flood can also stop by chance, so the user counts as its writer only if the flood stops under that
-brake and comes back after it. The operator updates a `BrakeTest`, and `decision` acts on its result.
+The operator stops a flood with a brake, which makes the API server deny new objects. Stored objects do not name
+the user who created them, so a brake on a user rests on a guess, and a wrong guess blocks an innocent client.
+The first brake on a user is therefore a short test that ends by itself. A flood can also stop by chance, so the
+user counts as its writer only if the flood stops under that brake and comes back after it.
 
-A *window* is the time in which the flood would show if it went on: at least 10 s, and long enough for two of
-its largest objects. A *scope* is what a brake denies: a resource, narrowed to a namespace, a field manager or a
-user.
-
-A *brake* makes the API server deny new objects.
+The operator feeds the observed growth to a `BrakeTest`, and `decision.py` acts on the result.
 """
 
 from __future__ import annotations
@@ -22,16 +19,20 @@ from etcdmaint.protection.brakes.flood import Flood
 
 TEST_BRAKE_SECONDS: Final = 20
 TEST_BRAKE_REASON: Final = "etcdmaint tests whether this user fills etcd."
-_WINDOW: Final = TEST_BRAKE_SECONDS / 2
+_MIN_WINDOW_SECONDS: Final = TEST_BRAKE_SECONDS / 2
 
 
 class BrakeTestResult(Enum):
     """What the flood has done since a brake was set."""
 
     RUNNING = auto()
+    """Nothing is known yet."""
     WENT_ON = auto()
+    """It has continued although the brake was enforced, so the guess was wrong."""
     STOPPED = auto()
+    """It has paused for a whole window under the brake."""
     CAME_BACK = auto()
+    """It had stopped, and has resumed after the brake, so the guess was right."""
 
 
 def is_test_brake(brake: Brake) -> bool:
@@ -39,56 +40,68 @@ def is_test_brake(brake: Brake) -> bool:
     return brake.automatic and brake.reason == TEST_BRAKE_REASON
 
 
-def _window(flood: Flood) -> float:
-    """Return the seconds within which this flood shows, if it goes on."""
-    return max(_WINDOW, 2 * flood.largest_object_bytes / flood.bytes_per_second)
+def _window_seconds(flood: Flood) -> float:
+    """Return how long to watch before this flood counts as stopped: time for two of its largest objects."""
+    return max(_MIN_WINDOW_SECONDS, 2 * flood.largest_object_bytes / flood.bytes_per_second)
 
 
 def can_test(flood: Flood) -> bool:
     """Whether a wrong guess would show within the first half of a test brake."""
-    return _window(flood) <= _WINDOW
+    return _window_seconds(flood) <= _MIN_WINDOW_SECONDS
 
 
 @dataclass(slots=True)
 class BrakeTest:
-    """Follows the growth of a braked scope, which had `gained_bytes_at_start` so many bytes at the monotonic
-    time `window_began_at`.
+    """Judges one brake by the growth of the objects that it covers, in successive windows of time.
+
+    `gained_bytes` is always a running total of that growth, and times are monotonic seconds.
     """
 
     flood: Flood
     window_began_at: float
     gained_bytes_at_start: float
     is_user_unproven: bool = False
-    """Whether there is no evidence yet that this user is the writer."""
+    """Kept for the caller: whether this is the first brake on the user, who is ruled out if it fails."""
     result: BrakeTestResult = BrakeTestResult.RUNNING
-    _braked: bool = True
-    _enforced: bool = False
+    _was_braked: bool = True
+    """Whether the brake existed at the last update."""
+    _was_enforced: bool = False
+    """Whether the brake was known to be enforced when this window began."""
 
-    def has_grown(self, now: float, gained: float) -> bool:
-        """Whether the scope has grown at a third of the flood's rate, for at least one window.
+    def has_grown(self, now: float, gained_bytes: float) -> bool:
+        """Whether the growth in this window shows that the flood is running."""
+        return self._shows_flood(now, gained_bytes, braked=self._was_braked)
+
+    def _shows_flood(self, now: float, gained_bytes: float, *, braked: bool) -> bool:
+        """Whether the objects have grown at a third of the flood's rate, for at least one window.
 
         Once the brake has ended, the growth of one window is enough, however long it took.
         """
-        seconds = max(_window(self.flood), now - self.window_began_at if self._braked else 0)
-        return gained - self.gained_bytes_at_start >= self.flood.bytes_per_second * seconds / 3
+        seconds = _window_seconds(self.flood)
+        if braked:
+            seconds = max(seconds, now - self.window_began_at)
+        growth_bytes = gained_bytes - self.gained_bytes_at_start
+        return growth_bytes >= self.flood.bytes_per_second * seconds / 3
 
-    def update(self, now: float, gained: float, *, braked: bool, enforced: bool) -> None:
-        """Update the result. Growth counts against a brake only if it was `enforced` before and after."""
-        self._braked = braked
-        if self.has_grown(now, gained):
-            if braked:
-                self.result = (
-                    BrakeTestResult.WENT_ON
-                    if enforced and self._enforced
-                    else BrakeTestResult.RUNNING
-                )
-            elif self.result is BrakeTestResult.STOPPED:
-                self.result = BrakeTestResult.CAME_BACK
-        elif braked and now - self.window_began_at >= _window(self.flood):
+    def update(self, now: float, gained_bytes: float, *, braked: bool, enforced: bool) -> None:
+        """Update the result, and begin a new window if this one has shown either growth or a pause.
+
+        `braked` says that the brake exists, and `enforced` that every API server was seen to apply it.
+        """
+        self._was_braked = braked
+        is_flooding = self._shows_flood(now, gained_bytes, braked=braked)
+        is_window_over = now - self.window_began_at >= _window_seconds(self.flood)
+        if braked and is_flooding:
+            # Growth proves the guess wrong only if the brake was enforced at both ends of the window.
+            is_proof = self._was_enforced and enforced
+            self.result = BrakeTestResult.WENT_ON if is_proof else BrakeTestResult.RUNNING
+        elif braked and is_window_over:
             self.result = BrakeTestResult.STOPPED
+        elif is_flooding:
+            if self.result is BrakeTestResult.STOPPED:
+                self.result = BrakeTestResult.CAME_BACK
         else:
             return
-        # Begin the next window.
         self.window_began_at = now
-        self.gained_bytes_at_start = gained
-        self._enforced = enforced
+        self.gained_bytes_at_start = gained_bytes
+        self._was_enforced = enforced

@@ -1,9 +1,9 @@
-"""Names automatic brakes, and reconciles them with their records. Pure. `decision` says when to set one.
+"""Builds the operator's automatic brakes, and works out which to renew, delete and remember. Does no I/O.
 
-A *brake* makes the API server deny new objects of one scope. Its *record* is an entry in the status that the
-operator keeps, so that it notices when a person *lifts* the brake by deleting it.
-
-A *flood* is a resource whose new objects fill etcd.
+When new objects flood etcd, the operator sets a brake, which makes the API server deny more of them in one
+scope, such as a resource in a namespace. A person can lift a brake by deleting it, and the operator must not
+simply set it again. So it keeps a record of each brake in its status, and compares the records with the brakes
+that exist. When to set a brake is decided in `decision.py`.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ def automatic_brake(
 
 @dataclass(frozen=True, slots=True)
 class BrakeReview:
-    """The records as they are to be stored, and then the brakes to `renew` and to `delete`."""
+    """What the caller has to do. It stores the records before it touches any brake."""
 
     records: tuple[BrakeRecord, ...]
     renew: tuple[Brake, ...]
@@ -79,33 +79,37 @@ def review_brakes(
 ) -> BrakeReview:
     """Compare the records with the automatic brakes that exist, and return what to store, renew and delete.
 
-    The operator removes a record before its brake, so a recorded brake that is gone was lifted by a person.
-    That is remembered until the flood episode ends: no brake is `needed` any more, or the resource is `calm`.
+    A record is IN_FORCE, LIFTED by a person, or WITHDRAWN by the operator as a wrong guess. The last two are
+    kept until the flood is over. That is when etcd has so much room that no brake is `needed`, or when the
+    resource is among the `calm` ones, which have not flooded for a long time.
 
-    A brake lasts `seconds`. It is renewed in their second half, if it is `needed` and its resource is `listed`
-    as one that may be braked.
+    A brake lasts `brake_seconds`. It is up for renewal in the second half of that time, if brakes are still
+    `needed` and its resource is still `listed` as one that the operator may brake.
     """
+    # During a renewal, a scope has two brakes.
     newest = {brake.scope: brake for brake in sorted(brakes, key=lambda brake: brake.until)}
     states = {record.scope: record.state for record in records}
+    # The operator removes a record before its brake, so a recorded brake that is gone was lifted by a person.
     for scope in states.keys() - newest.keys():
         if states[scope] is BrakeState.IN_FORCE:
             states[scope] = BrakeState.LIFTED
-    in_force = [
-        brake
-        for scope, brake in newest.items()
-        if now < brake.until and states.get(scope, BrakeState.IN_FORCE) is BrakeState.IN_FORCE
-    ]
-    remembered = {
-        scope: state
-        for scope, state in states.items()
-        if state is not BrakeState.IN_FORCE and needed and scope.resource not in calm
-    }
-    states = remembered | {brake.scope: BrakeState.IN_FORCE for brake in in_force}
-    ending = (
-        brake for brake in in_force if (brake.until - now).total_seconds() < brake_seconds / 2
-    )
+    ended = {scope: state for scope, state in states.items() if state is not BrakeState.IN_FORCE}
+    in_force = [each for each in newest.values() if now < each.until and each.scope not in ended]
+
+    new_states = dict[BrakeScope, BrakeState]()
+    for scope, state in ended.items():
+        is_flood_over = not needed or scope.resource in calm
+        if not is_flood_over:
+            new_states[scope] = state
+    new_states |= {brake.scope: BrakeState.IN_FORCE for brake in in_force}
+
+    def is_up_for_renewal(brake: Brake) -> bool:
+        is_in_second_half = (brake.until - now).total_seconds() < brake_seconds / 2
+        return is_in_second_half and needed and brake.scope.resource in listed
+
+    scopes = sorted(new_states, key=str)
     return BrakeReview(
-        tuple(BrakeRecord.from_scope(scope, states[scope]) for scope in sorted(states, key=str)),
-        tuple(brake for brake in ending if needed and brake.scope.resource in listed),
-        tuple(brake for brake in brakes if brake not in in_force),
+        records=tuple(BrakeRecord.from_scope(scope, new_states[scope]) for scope in scopes),
+        renew=tuple(brake for brake in in_force if is_up_for_renewal(brake)),
+        delete=tuple(brake for brake in brakes if brake not in in_force),
     )

@@ -1,10 +1,8 @@
 """Finds out which user creates the objects of a resource, from the requests that API servers are serving.
 
-A stored object does not name its creator. API Priority and Fairness lists the requests of the moment, so
-polling it samples them. A writer that is slow may never be seen. No body of a request is read.
-
-A *brake* denies new objects for a while, to stop a flood of them. Its *scope* names the resource, and perhaps a
-namespace.
+To stop a flood of new objects without blocking other clients, the operator may need the name of its user, but a
+stored object does not name its creator. API Priority and Fairness has a debug endpoint that lists the requests
+of the moment, so polling it samples them. A slow writer may never be seen. No body of a request is read.
 """
 
 from __future__ import annotations
@@ -14,6 +12,7 @@ import math
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
 from typing import Final
 
 from etcdmaint.api.brake import BrakeScope
@@ -32,55 +31,58 @@ _MIN_SHARE = 0.8
 _MAX_REQUESTS: Final = 400
 
 
+@dataclass(slots=True)
+class _SeenRequest:
+    seen_at: float
+    user: str
+    verb: str
+    namespace: str | None
+    while_nothing_stored: bool = False
+
+
 class CreatorSampler:
-    """Samples the requests that create objects in one brake scope, and ranks the users who send them."""
+    """Samples the requests that create objects in a `scope` (resource and namespace), and ranks users."""
 
     def __init__(self, scope: BrakeScope, clock: Clock) -> None:
         self.scope = scope
         self._clock = clock
-        self._seen: dict[tuple[str, str], tuple[float, dict[str, str]]] = {}
-        """When each request was seen, and its row, by its user and the time of its arrival."""
+        # By user and arrival time, so that a request counts once even if several polls show it.
+        self._seen: dict[tuple[str, str], _SeenRequest] = {}
 
-    def _users(self, **cells: str) -> Counter[str]:
-        """Count the recent requests by user. `cells` are column values that a request's row must have."""
+    def _recent_requests(self) -> list[_SeenRequest]:
         since = self._clock.monotonic() - _REMEMBERED_SECONDS
-        rows = (row for seen_at, row in self._seen.values() if seen_at >= since)
-        return Counter(row["UserName"] for row in rows if cells.items() <= row.items())
+        return [request for request in self._seen.values() if request.seen_at >= since]
 
     @property
     def dominant_user(self) -> str:
         """The user who has sent nearly all recent requests, or "" if there is none or too few were seen."""
-        users = self._users()
+        users = Counter(request.user for request in self._recent_requests())
         min_requests = _MIN_SHARE * users.total() if users.total() >= _MIN_REQUESTS else math.inf
         return next((user for user, requests in users.items() if requests >= min_requests), "")
 
     def note_nothing_stored(self, since: float) -> None:
-        """Mark the requests seen since this time as idle: the caller has seen no new objects meanwhile."""
-        for seen_at, row in self._seen.values():
-            if seen_at >= since:
-                row["Idle"] = "yes"
+        """Record that etcd has gained no objects since this time, so the requests since then are no flood."""
+        for request in self._seen.values():
+            if request.seen_at >= since:
+                request.while_nothing_stored = True
 
     @property
     def users_seen_without_growth(self) -> Collection[str]:
-        """The users who were seen while nothing was stored."""
-        return self._users(Idle="yes")
+        """The users who sent requests while etcd gained no objects, which makes them unlikely suspects."""
+        return Counter(each.user for each in self._recent_requests() if each.while_nothing_stored)
 
     def candidates(self, namespace: str, without: Collection[str]) -> tuple[str, ...]:
         """Return the users who may be the writer, the likeliest first, except those in `without`.
 
-        A candidate has at least two requests, and a quarter of those of the remaining users. Most patches
-        create nothing, so they come last. So do other namespaces, which the writer may have left.
+        Requests in the flood's `namespace`, if it has one, are the best evidence. Those in all namespaces
+        follow, because the writer may have moved. In both, creates come first, as most patches create nothing.
         """
+        everywhere = [each for each in self._recent_requests() if each.user not in without]
+        in_namespace = [each for each in everywhere if namespace and each.namespace == namespace]
         ranked = list[str]()
-        for where in ({"Namespace": namespace}, {}) if namespace else ({},):
-            for verb in ({"Verb": "create"}, {}):
-                users = self._users(**where, **verb)
-                min_requests = max(
-                    2, sum(n for user, n in users.items() if user not in without) / 4
-                )
-                ranked += (
-                    u for u, n in users.most_common() if n >= min_requests and u not in without
-                )
+        for requests in (in_namespace, everywhere):
+            ranked += _frequent_users([each for each in requests if each.verb == "create"])
+            ranked += _frequent_users(requests)
         return tuple(dict.fromkeys(ranked))
 
     async def observe(self, api: KubeApi, seconds: float) -> None:
@@ -95,15 +97,20 @@ class CreatorSampler:
                     # Each poll counts a user once, so a few requests that hang weigh little.
                     rows = {row["UserName"]: row for row in _requests_in(dump, self.scope)}
                     for user, row in rows.items():
-                        self._seen.setdefault((user, row["ArriveTime"]), (now, row))
+                        request = _SeenRequest(now, user, row["Verb"], row.get("Namespace"))
+                        self._seen.setdefault((user, row["ArriveTime"]), request)
                 self._seen = dict(list(self._seen.items())[-_MAX_REQUESTS:])
-                # Stop early once one user dominates, and this call has seen enough requests itself.
-                if (
-                    self.dominant_user
-                    and sum(seen_at >= began for seen_at, _ in self._seen.values()) >= _MIN_REQUESTS
-                ):
+                seen_in_this_call = sum(each.seen_at >= began for each in self._seen.values())
+                if self.dominant_user and seen_in_this_call >= _MIN_REQUESTS:
                     return
                 await self._clock.sleep(_POLL_SECONDS)
+
+
+def _frequent_users(requests: list[_SeenRequest]) -> list[str]:
+    """Return the users who have sent a quarter of these requests, and at least two, the busiest first."""
+    min_requests = max(2, len(requests) / 4)
+    counts = Counter(request.user for request in requests)
+    return [user for user, count in counts.most_common() if count >= min_requests]
 
 
 @asynccontextmanager

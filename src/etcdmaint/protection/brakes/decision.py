@@ -1,18 +1,19 @@
-"""Decides whether to set, test, renew or withdraw an automatic brake, and gives the reason. Pure.
+"""Decides when the operator stops a flood of new objects with a brake, and gives the reason. Does no I/O.
 
-A *flood* is a resource whose new objects fill etcd. A *brake* makes the API server deny new objects of one
-*scope*: a resource, narrowed to a namespace, a field manager or a user. Stored objects do not name their user,
-so a guessed one first gets a short *test brake*.
+No compaction frees the space of live objects, so a client that keeps creating them fills etcd for everybody. A
+brake makes the API server deny new objects in a scope: one resource, narrowed to a namespace, a field manager
+or a user. A wrong brake is an outage of our own making, so it is set late and as narrowly as possible, and
+whatever is uncertain is left to a person.
 
-The leading operator calls `decide` for each resource that floods or is braked, and a rescue calls it under
-NOSPACE. A brake refuses writes, so a wrong one is an outage. Whatever is uncertain is left to a person.
+If the scope is too wide without a user, the user has to be guessed, because stored objects do not name one.
+Successive calls of `decide` then lead through these actions:
 
-As shares of the quota, `RESERVE` is the 5 % that are left to other clients, `FLOOD_PROOF_SHARE` the 2
-% of growth that prove a flood, and `HEADROOM_LIMIT` the 90 % above which a rescue without a brake leaves
-NOSPACE armed. A scope `lacks_user` if it is so wide that, without a user, it would deny clients that
-do not flood etcd.
+1. FIND_USER, shortly before the brake is due.
+2. TRY, a test brake of 20 seconds on the likeliest user.
+3. WITHDRAW if the flood goes on under that brake. If it stops, WAIT until it comes back, and then SET.
 
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+The leading operator calls `decide` for each resource that floods or is braked. It is also called under NOSPACE,
+to choose the brake that is set as soon as the alarm is disarmed.
 """
 
 from __future__ import annotations
@@ -38,10 +39,13 @@ from etcdmaint.storage.footprint import ByteRange
 
 # A brake is not enforced for so many seconds after an API server's restart.
 _LAPSE_SECONDS: Final = 30
-# Shares of the quota: the usual threshold, the lowest one, and from where on a person's lift is remembered.
-_USUAL = 0.85
-_EARLIEST = 0.75
+# The shares of the quota at which a flood is usually braked, and at the earliest.
+_USUAL_THRESHOLD = 0.85
+_EARLIEST_THRESHOLD = 0.75
+# The user is looked for this share of the quota before the brake is due.
+_FIND_USER_AHEAD_SHARE = 2 * RESERVE
 FLOOD_EPISODE_SHARE = 0.70
+"""Below this share of the quota a flood is over, and it is forgotten that a person has lifted its brake."""
 
 
 def braking_threshold(
@@ -49,21 +53,22 @@ def braking_threshold(
 ) -> float:
     """Return the share of the quota from which a flood is braked, between 75 and 88 %.
 
-    `quota_share_per_second` is the share that the flood adds each second. It may go on unbraked for 30 seconds
-    after an API server's restart, and should still leave the reserve of 5 % to the other clients: at 0.5 % a
-    second, that gives 100 - 5 - 15 = 80 %. The upper limit keeps a margin to 90 %, above which no rescue helps.
-
-    The seconds of a new leader's `takeover_seconds` lower the result too, but not below 85 %, so that
-    a writer which stops by itself can finish. The result also leaves room for the share that the next
-    compaction copies (`copied`).
+    The result is the lowest of four limits. Three have a floor, so that a writer which would stop by itself
+    can finish. `RESERVE` is the 5 % of the quota that are to be left to the other clients.
     """
-    lapsed = 1 - RESERVE - quota_share_per_second * _LAPSE_SECONDS
-    leaderless = lapsed - quota_share_per_second * takeover_seconds
-    compacted = 1 - FLOOD_PROOF_SHARE - copied_quota_share
+    # Above 90 %, NOSPACE is not disarmed without a brake. We cannot aim better than 2 %, so stay below 88 %.
+    latest = HEADROOM_LIMIT - FLOOD_PROOF_SHARE
+    # The flood may go on for 30 s after an API server's restart. At 0.5 % a second: 100 - 5 - 15 = 80 %.
+    survives_lapse = 1 - RESERVE - quota_share_per_second * _LAPSE_SECONDS
+    # If the leading operator dies too, the flood goes on until another replica has taken over.
+    survives_takeover = survives_lapse - quota_share_per_second * takeover_seconds
+    # The next compaction grows the file by the pages that it copies.
+    survives_compaction = 1 - FLOOD_PROOF_SHARE - copied_quota_share
     return min(
-        HEADROOM_LIMIT - FLOOD_PROOF_SHARE,
-        max(_USUAL, leaderless),
-        max(_EARLIEST, min(lapsed, compacted)),
+        latest,
+        max(_USUAL_THRESHOLD, survives_takeover),
+        max(_EARLIEST_THRESHOLD, survives_lapse),
+        max(_EARLIEST_THRESHOLD, survives_compaction),
     )
 
 
@@ -76,6 +81,7 @@ class BrakeInputs:
 
     quota: int
     live: ByteRange
+    """The least, the likely and the most bytes that etcd's live data takes."""
     unusable_free_bytes: int = 0
     """The free bytes that the writes cannot use, so that the file grows in spite of them."""
     flood: Flood | None = None
@@ -119,7 +125,9 @@ class BrakeDecision:
     scope: BrakeScope | None = None
 
 
-_ROOM_LEFT: Final = "The operator sets a brake itself when the other clients need the room."
+_BRAKES_WHEN_NEEDED: Final = (
+    "The operator sets a brake itself when the other clients need the room."
+)
 _TESTING: Final = "The operator tries a brake on one user."
 _NO_BRAKE: Final = "The operator sets no brake, because "
 
@@ -136,7 +144,7 @@ def decide(inputs: BrakeInputs) -> BrakeDecision:
         # So renew from 83 % of the quota on, if the scope still stores at least 2 %.
         if (
             stored >= FLOOD_PROOF_SHARE * inputs.quota
-            and inputs.uncompactable_quota_share + FLOOD_PROOF_SHARE >= _USUAL
+            and inputs.uncompactable_quota_share + FLOOD_PROOF_SHARE >= _USUAL_THRESHOLD
         ):
             return BrakeDecision(BrakeAction.RENEW, scope=scope)
     # A brake cannot stop keys that are no Kubernetes objects, or a scope that is always exempt, as kube-system
@@ -147,29 +155,29 @@ def decide(inputs: BrakeInputs) -> BrakeDecision:
         or inputs.flood.source.scope.is_exempt
     ):
         return BrakeDecision(BrakeAction.WAIT)
-    return (
-        BrakeDecision(BrakeAction.WAIT, inputs.obstacle)
-        if inputs.obstacle
-        else _decide_for_flood(inputs, inputs.flood)
-    )
+    if inputs.obstacle:
+        return BrakeDecision(BrakeAction.WAIT, inputs.obstacle)
+    return _decide_for_flood(inputs, inputs.flood)
 
 
 def _decide_for_flood(inputs: BrakeInputs, flood: Flood) -> BrakeDecision:
     """Return the action for a flood that may be braked: wait, look for its user, or brake."""
-    added = max(flood.added_bytes, flood.added_bytes_in_all_namespaces)
-    brake_from = braking_threshold(
-        flood.bytes_per_second / inputs.quota,
-        inputs.takeover_seconds,
-        min(added, flood.bytes_copied_by_compaction) / inputs.quota,
+    flood_bytes = max(flood.added_bytes, flood.added_bytes_in_all_namespaces)
+    threshold = braking_threshold(
+        quota_share_per_second=flood.bytes_per_second / inputs.quota,
+        takeover_seconds=inputs.takeover_seconds,
+        copied_quota_share=min(flood_bytes, flood.bytes_copied_by_compaction) / inputs.quota,
     )
-    # The high end of the estimate can be history. So a writer is the cause only if, by the likely value, no
-    # rescue would work after it had added as much again.
-    is_cause = (
-        inputs.live.likely + inputs.unusable_free_bytes + added >= HEADROOM_LIMIT * inputs.quota
-    )
-    due = inputs.is_growing and is_cause and inputs.uncompactable_quota_share >= brake_from
+    used_share = inputs.uncompactable_quota_share
+    # `used_share` is an upper estimate, and can include history. So as not to brake a small writer for that,
+    # we also require that the likely estimate would reach 90 % if the writer added as much again.
+    bytes_if_repeated = inputs.live.likely + inputs.unusable_free_bytes + flood_bytes
+    is_dangerous = bytes_if_repeated >= HEADROOM_LIMIT * inputs.quota
+    is_brake_due = inputs.is_growing and is_dangerous and used_share >= threshold
+    is_brake_near = inputs.is_growing and used_share + _FIND_USER_AHEAD_SHARE >= threshold
+
     # Under NOSPACE, blame the flood only if its objects take at least 5 % of the quota.
-    if inputs.nospace_armed and not (due and added >= RESERVE * inputs.quota):
+    if inputs.nospace_armed and not (is_brake_due and flood_bytes >= RESERVE * inputs.quota):
         return BrakeDecision(BrakeAction.WAIT, "History or other objects have filled etcd.")
     if (
         any(map(is_test_brake, inputs.brakes))
@@ -177,21 +185,20 @@ def _decide_for_flood(inputs: BrakeInputs, flood: Flood) -> BrakeDecision:
     ):
         return BrakeDecision(BrakeAction.WAIT, _TESTING)
     narrow = without_common_manager(flood.source.scope)
+    # A scope lacks a user if it is so wide that it would also deny clients that do not flood etcd.
     if narrow.lacks_user and not can_test(flood):
         return BrakeDecision(
             BrakeAction.WAIT, f"{_NO_BRAKE}a wrong guess of the user would show too late."
         )
     # A writer that has moved on from another namespace is braked in all of them, and that may need a user too.
-    needs_user = narrow.lacks_user or (_has_moved(narrow, inputs) and _anywhere(narrow).lacks_user)
-    # Look for the user ahead of time, 10 % of the quota before the brake is due.
-    is_near = inputs.is_growing and inputs.uncompactable_quota_share + 2 * RESERVE >= brake_from
-    if needs_user and is_near and inputs.users is None and can_test(flood):
-        return BrakeDecision(BrakeAction.FIND_USER, _ROOM_LEFT, narrow)
-    return (
-        _brake_narrowest_scope(inputs, flood, narrow)
-        if due
-        else BrakeDecision(BrakeAction.WAIT, _ROOM_LEFT)
+    needs_user = narrow.lacks_user or (
+        _has_moved(narrow, inputs) and _in_all_namespaces(narrow).lacks_user
     )
+    if needs_user and is_brake_near and inputs.users is None and can_test(flood):
+        return BrakeDecision(BrakeAction.FIND_USER, _BRAKES_WHEN_NEEDED, narrow)
+    if is_brake_due:
+        return _brake_narrowest_scope(inputs, flood, narrow)
+    return BrakeDecision(BrakeAction.WAIT, _BRAKES_WHEN_NEEDED)
 
 
 def _brake_narrowest_scope(inputs: BrakeInputs, flood: Flood, narrow: BrakeScope) -> BrakeDecision:
@@ -203,8 +210,8 @@ def _brake_narrowest_scope(inputs: BrakeInputs, flood: Flood, narrow: BrakeScope
         < 1
     )
     why = f"{_NO_BRAKE}it cannot tell which user creates them."
-    for scope in _scopes(inputs, narrow):
-        covering = {scope, _anywhere(scope)} & {each.scope for each in inputs.brakes}
+    for scope in _candidate_scopes(inputs, narrow):
+        covering = {scope, _in_all_namespaces(scope)} & {each.scope for each in inputs.brakes}
         result = inputs.test_results.get(scope)
         # This scope is braked already, so try the next.
         if covering and not inputs.nospace_armed:
@@ -216,12 +223,17 @@ def _brake_narrowest_scope(inputs: BrakeInputs, flood: Flood, narrow: BrakeScope
             # A guessed user that was not tested yet.
             return BrakeDecision(BrakeAction.TRY, _TESTING, scope)
         else:
-            return BrakeDecision(BrakeAction.SET, _ROOM_LEFT, scope)
+            # No user is guessed, or the user was tested already, or etcd is too full for a test.
+            return BrakeDecision(BrakeAction.SET, _BRAKES_WHEN_NEEDED, scope)
     return BrakeDecision(BrakeAction.WAIT, why)
 
 
-def _scopes(inputs: BrakeInputs, narrow: BrakeScope) -> Iterator[BrakeScope]:
-    """Yield what could be braked. All namespaces come first only for a writer that was braked in another."""
+def _candidate_scopes(inputs: BrakeInputs, narrow: BrakeScope) -> Iterator[BrakeScope]:
+    """Yield the scopes that could be braked, in the order in which to try them.
+
+    A scope that needs a user is yielded once for each suspect. If the writer has evaded a brake by moving to
+    another namespace, its scope in all namespaces comes first.
+    """
 
     def with_users(scope: BrakeScope) -> list[BrakeScope]:
         guesses = [replace(scope, user=user) for user in inputs.users or ()]
@@ -229,11 +241,11 @@ def _scopes(inputs: BrakeInputs, narrow: BrakeScope) -> Iterator[BrakeScope]:
 
     for scope in with_users(narrow):
         if _has_moved(scope, inputs):
-            yield from with_users(_anywhere(scope))
+            yield from with_users(_in_all_namespaces(scope))
         yield scope
 
 
-def _anywhere(scope: BrakeScope) -> BrakeScope:
+def _in_all_namespaces(scope: BrakeScope) -> BrakeScope:
     """Return the scope widened to all namespaces."""
     return without_common_manager(replace(scope, namespace=""))
 

@@ -1,13 +1,14 @@
-"""Watches one etcd for a *flood*, a resource whose new objects fill the quota, at little cost to etcd.
+"""Watches one etcd for a flood: a resource whose new objects fill the quota, which no compaction can undo.
 
-The operator and `etcdmaint protect` call `FloodWatch.step` repeatedly. From 40 % of the quota on, it reads the
-latest revisions whenever the bytes in use have grown by another 1 %. It counts a resource only when those show
-that it grows, and it samples all live data only once that is proven.
+Finding a flood takes reads that burden an etcd which is already busy. So `FloodWatch.step`, which the operator
+and `etcdmaint protect` call repeatedly, goes from cheap reads to costly ones only as suspicion grows:
 
-An `ResourceGrowth` tracks one resource. Its `grown_bytes` is the bytes that the resource has gained, and its
-`rate` is 0 until two counts prove that growth. `GROWTH_STEP_SHARE` is 1 % of the quota.
-A `ByteRange` is an estimate:
-`least`, `likely` and `most`. A *brake* makes the API server deny new objects of a flood's writer.
+1. From 40 % of the quota on, it reads the latest revisions whenever dbSizeInUse has grown by another 1 %.
+2. If those show that a resource grows, it counts that resource's keys. Growth between counts proves a flood.
+3. Only then does it sample all live data, and it reports the flood if that may take half of the quota.
+
+The functions at the top turn revisions into changes by resource. `_LiveDataEstimate` keeps the size of the live
+data current between samples. The arithmetic for a single resource is in `flood.py`.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from itertools import cycle, islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
@@ -55,16 +56,18 @@ from etcdmaint.storage.writes.latest_changes import MAX_CHANGE_REVISIONS, latest
 FLOOD_REASON: Final = NotProtected.LIVE_DATA_GROWS
 """The reason of the condition Protected, and of the Event."""
 
-# Shares of the quota: from which bytes in use on it watches, and from which live data on it reports.
-_WATCH_FROM = 0.4
-_REPORT_FROM = 0.5
+# The shares of the quota from which dbSizeInUse is watched, and from which live data is reported.
+_WATCH_FROM_SHARE = 0.4
+_REPORT_FROM_SHARE = 0.5
+# The latest revisions are read at least this often, without a flood and during one.
 _QUIET_READ_SECONDS = 300.0
 _FLOOD_READ_SECONDS = 15.0
 _STEP_TIMEOUT_SECONDS: Final = 60.0
 _FRESH_SECONDS: Final = 3.0
 # etcd applies no write while it counts, so a count is followed by a rest of this many times its duration.
-_REST: Final = 10
+_REST_PER_COUNT: Final = 10
 _MAX_RESOURCES: Final = 500
+_MAX_WRITER_LENGTH: Final = 128
 
 
 @dataclass(slots=True)
@@ -94,7 +97,7 @@ def changes_by_prefix(
         group = grouper.group(entry)
         # A name with a slash is no shared writer: an owner is Kind/name, and External Secrets appends the
         # Secret's name to its own.
-        writer = "" if "/" in group.by or not entry.version else group.by[:128]
+        writer = "" if "/" in group.by or not entry.version else group.by[:_MAX_WRITER_LENGTH]
         size = len(entry.key) + len(entry.value) if entry.version else 0
         changes[prefix].changes.append(KeyChange(group.namespace, writer, size, hash(entry.key)))
     for each in changes.values():
@@ -110,7 +113,11 @@ def share_of_new_objects(entries: Sequence[KeyValue], keyspace: Keyspace) -> flo
 
 
 def _as_packed(changes: list[KeyChange]) -> list[KeyChange]:
-    """Return the changes with the sizes that they take in the file, when packed in this order."""
+    """Return the changes with the bytes that they take in the file, including unused parts of pages.
+
+    How well values fill their pages depends on their order. So this simulates writing the same sizes
+    over and over, and scales each size by how the result compares with the usual estimate, `file_bytes`.
+    """
     repeated = list(islice(cycle(c.size for c in changes if c.size), MAX_CHANGE_REVISIONS))
     pages = PagePacker()
     pages.add_all(repeated)
@@ -135,14 +142,59 @@ def fullest_member_sizes(sizes: Mapping[int, MemberSizes]) -> tuple[int, int, in
     return max(known, key=lambda member: member[1] / member[2], default=(0, 0, 0))
 
 
+class _WatchedEtcd(NamedTuple):
+    """What the measurements belong to. If any of it changes, they are dropped."""
+
+    cluster_id: int
+    prefix: bytes
+    quota: int
+
+
+class _LiveDataEstimate:
+    """Estimates the size of etcd's live data as the last sample of it, plus the resources' growth since.
+
+    `growths` is the watch's own mapping, which is only read here.
+    """
+
+    def __init__(self, growths: Mapping[str, ResourceGrowth]) -> None:
+        self._growths = growths
+        self._sample = ByteRange(0, 0, 0)
+        self._grown_at_sample: dict[str, float] = {}
+        self._lowest_in_use_without_growth = math.inf
+
+    @property
+    def _grown_bytes(self) -> float:
+        return sum(each.grown_bytes for each in self._growths.values())
+
+    def note_sample(self, sample: ByteRange) -> None:
+        self._sample = sample
+        self._grown_at_sample = {name: each.grown_bytes for name, each in self._growths.items()}
+
+    def note_in_use(self, in_use: int, *, during_flood: bool) -> None:
+        """Keep the lowest dbSizeInUse of this flood, less the growth. Without a flood, keep the latest."""
+        earlier = self._lowest_in_use_without_growth if during_flood else math.inf
+        self._lowest_in_use_without_growth = min(earlier, in_use - self._grown_bytes)
+
+    def size(self, in_use: int) -> ByteRange:
+        """Return the estimate, given dbSizeInUse. Before the first sample, all of that counts as live."""
+        if not self._sample.most:
+            return ByteRange(in_use, in_use, in_use)
+        grown_since_sample = sum(
+            each.grown_bytes - self._grown_at_sample.get(name, 0)
+            for name, each in self._growths.items()
+        )
+        least, likely, most = (round(size + grown_since_sample) for size in self._sample)
+        # If 500 MiB were in use and new objects have added 100 MiB since, at most 600 MiB are live. Whatever
+        # else has come into use during the flood is history.
+        ceiling = self._lowest_in_use_without_growth + self._grown_bytes
+        most = max(likely, round(min(most, ceiling)))
+        return ByteRange(least, likely, most).capped_at(in_use)
+
+
 class FloodWatch:
     """Keeps the `floods` of one etcd by resource. Its methods raise EtcdError and TimeoutError.
 
     Those that are growing right now come first, and among them the fastest. `flood` is the first, or None.
-
-    `_read` estimates each inflow's growth from the latest changes, `_count` checks that against its number of
-    keys, and `measure` samples the live data. `_find_floods` then reports the growing resources, if live data
-    may take half of the quota. `_store` is the cluster ID, prefix and quota to which all of this belongs.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -150,21 +202,23 @@ class FloodWatch:
         self.reads_fresh_sizes = False
         """Whether `step` reads the sizes itself. For a caller that steps more often than it samples."""
         self.file_grew_at = -math.inf
-        self._file = math.inf
+        """When dbSize was last seen to grow, in monotonic seconds."""
+        self._db_size = math.inf
         self._clock = clock
-        self._store = 0, b"", 0
-        self._detector = RestoreDetector()
+        self._watched = _WatchedEtcd(cluster_id=0, prefix=b"", quota=0)
+        self._restore_detector = RestoreDetector()
         self._reset()
 
     def _reset(self) -> None:
-        self._inflows: dict[str, ResourceGrowth] = {}
-        self._sampler = ValueSizeSampler(self._clock)
-        self._grown_at_sample: dict[str, float] = {}
-        self._revision = self._lowest = self._in_use = 0
-        self._read_at = self._rest_until = -math.inf
-        self._in_use_without_growth = math.inf
-        self._sampled = ByteRange(0, 0, 0)
-        self._find_floods()
+        self._growths: dict[str, ResourceGrowth] = {}
+        self._live_sampler = ValueSizeSampler(self._clock)
+        self._live_estimate = _LiveDataEstimate(self._growths)
+        self._in_use = 0
+        self._lowest_in_use_since_read = 0
+        self._read_revision = 0
+        self._read_at = -math.inf
+        self._no_count_until = -math.inf
+        self._update_floods()
 
     @property
     def condition(self) -> Condition | None:
@@ -173,28 +227,18 @@ class FloodWatch:
 
     @property
     def live(self) -> ByteRange:
-        """The estimated live data: the last sample, plus the growth since. Without one, all that is in use."""
-        sampled = self._sampled
-        before = self._grown_at_sample
-        grown = sum(each.grown_bytes - before.get(name, 0) for name, each in self._inflows.items())
-        least, likely, most = (round(n + grown) if sampled.most else self._in_use for n in sampled)
-        # What else has come into use during a flood is history.
-        most = max(likely, round(min(most, self._in_use_without_growth + self._grown)))
-        return ByteRange(least, likely, most).capped_at(self._in_use)
-
-    @property
-    def _grown(self) -> float:
-        return sum(each.grown_bytes for each in self._inflows.values())
+        """The least, the likely and the most bytes that etcd's live data takes now."""
+        return self._live_estimate.size(self._in_use)
 
     def is_growing(self, resource: str) -> bool:
         """Whether the flood of this resource has grown just now."""
         now = self._clock.monotonic()
-        return resource in self.floods and self._inflows[resource].is_growing(now)
+        return resource in self.floods and self._growths[resource].is_growing(now)
 
     def bytes_gained_in(self, scope: BrakeScope) -> int:
         """Return the bytes that were seen added to the resource and namespace of a scope."""
-        inflow = self._inflows.get(scope.resource)
-        return inflow.bytes_gained_in(scope.namespace) if inflow else 0
+        growth = self._growths.get(scope.resource)
+        return growth.bytes_gained_in(scope.namespace) if growth else 0
 
     @property
     def seconds_until_next_step(self) -> float:
@@ -207,10 +251,10 @@ class FloodWatch:
         )
 
     def forget(self, resource: str = "") -> None:
-        """Begin anew to gather proof of one resource, or of all, because a brake has changed the writes."""
-        for inflow in (each for each in self._inflows.values() if resource in ("", each.resource)):
-            inflow.forget_proof(self._clock.monotonic())
-        self._find_floods()
+        """Drop the proof of one resource's flood, or of all, as is needed once its new objects are denied."""
+        for growth in (each for each in self._growths.values() if resource in ("", each.resource)):
+            growth.forget_proof(self._clock.monotonic())
+        self._update_floods()
 
     async def step(
         self,
@@ -231,117 +275,125 @@ class FloodWatch:
         size: MemberSizes | MemberStatus = sizes[member_id]
         with suppress(EtcdError):  # a member does not answer while it is defragmented
             size = await member.status(timeout=_FRESH_SECONDS) if self.reads_fresh_sizes else size
-        if size.db_size > self._file:
+        if size.db_size > self._db_size:
             self.file_grew_at = self._clock.monotonic()
-        self._file = size.db_size
+        self._db_size = size.db_size
         in_use = size.db_size_in_use
-        identity = cluster.cluster_id, keyspace.root, quota
-        # Start anew for another etcd, prefix or quota, or when the bytes in use have fallen below 40 % again.
-        if identity != self._store or (in_use < _WATCH_FROM * quota and self._in_use):
-            self._store = identity
+        watched = _WatchedEtcd(cluster.cluster_id, keyspace.root, quota)
+        has_much_room = in_use < _WATCH_FROM_SHARE * quota
+        has_measurements = self._in_use != 0
+        if watched != self._watched or (has_much_room and has_measurements):
+            self._watched = watched
             self._reset()
-        if in_use < _WATCH_FROM * quota:
+        if has_much_room:
             return None
         self._in_use = in_use
-        self._lowest = min(self._lowest, in_use)
-        is_old = self._clock.monotonic() - self._read_at >= min(
-            _QUIET_READ_SECONDS, self.seconds_until_next_step
-        )
-        if at_once or is_old or in_use - self._lowest >= GROWTH_STEP_SHARE * quota:
-            self._lowest = in_use
+        self._lowest_in_use_since_read = min(self._lowest_in_use_since_read, in_use)
+        if at_once or self._is_read_due(quota):
+            self._lowest_in_use_since_read = in_use
             self._read_at = self._clock.monotonic()
             async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
-                await self._read(member, keyspace, quota)
-                for inflow in self._inflows.values():
-                    now = self._clock.monotonic()
-                    if now >= self._rest_until and inflow.needs_count(now):
-                        await self._count(member, inflow)
-            # The lowest that was in use during this flood, not counting its growth. `live` caps its estimate by
-            # that.
-            earlier = self._in_use_without_growth if self._growing() else math.inf
-            self._in_use_without_growth = min(earlier, in_use - self._grown)
-            if in_use >= _REPORT_FROM * quota and self._growing():
+                await self._read_revisions(member, keyspace, quota)
+                await self._count_where_due(member)
+            self._live_estimate.note_in_use(in_use, during_flood=bool(self._proven_floods()))
+            if in_use >= _REPORT_FROM_SHARE * quota and self._proven_floods():
+                # Any earlier sample will do, because the growth since then is added to it.
                 await self.measure(cluster, keyspace, within=math.inf)
-        return self._find_floods()
+        return self._update_floods()
+
+    def _is_read_due(self, quota: int) -> bool:
+        """Whether the last read of the revisions is old, or dbSizeInUse has grown by 1 % of the quota since."""
+        max_age_seconds = min(_QUIET_READ_SECONDS, self.seconds_until_next_step)
+        is_old = self._clock.monotonic() - self._read_at >= max_age_seconds
+        return is_old or self._in_use - self._lowest_in_use_since_read >= GROWTH_STEP_SHARE * quota
+
+    async def _count_where_due(self, member: MemberClient) -> None:
+        for growth in self._growths.values():
+            now = self._clock.monotonic()
+            if now >= self._no_count_until and growth.needs_count(now):
+                await self._count_keys(member, growth)
 
     async def confirm(self, cluster: ClusterClient, keyspace: Keyspace, member_id: int) -> None:
         """Replace what is estimated of the floods by counts and a new sample."""
         async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
-            for inflow in (self._inflows[resource] for resource in self.floods):
-                if inflow.bytes_since_count >= GROWTH_STEP_SHARE * self._store[2]:
-                    await self._count(cluster.client(member_id), inflow)
+            for growth in (self._growths[resource] for resource in self.floods):
+                if growth.bytes_since_count >= GROWTH_STEP_SHARE * self._watched.quota:
+                    await self._count_keys(cluster.client(member_id), growth)
         await self.measure(cluster, keyspace, within=_FRESH_SECONDS)
 
     async def measure(self, cluster: ClusterClient, keyspace: Keyspace, *, within: float) -> int:
         """Return the upper estimate of live data, from a sample that is at most `within` seconds old."""
-        before = self._sampler.taken_at
+        before = self._live_sampler.taken_at
         async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
-            await self._sampler.read(cluster, keyspace, since=self._clock.monotonic() - within)
-        if self._sampler.taken_at != before:
-            self._grown_at_sample = {name: each.grown_bytes for name, each in self._inflows.items()}
-            self._sampled = self._narrowed_sample()
-        self._find_floods()
+            await self._live_sampler.read(cluster, keyspace, since=self._clock.monotonic() - within)
+        if self._live_sampler.taken_at != before:
+            self._live_estimate.note_sample(self._narrowed_sample())
+        self._update_floods()
         return self.live.most
 
     def _narrowed_sample(self) -> ByteRange:
         """Return the sample's range of live data, narrowed for the resources that flood.
 
-        A sample cannot know the order of the writes, which decides how they are packed. This watch has seen it.
+        How well values fill their pages depends on the order of the writes, so a sample gives a wide range.
+        For a flood we have seen that order. So its part of the range is replaced by the size that follows
+        from it, kept between the sample's likely and highest value.
         """
-        least, likely, most = self._sampler.live.size
-        for inflow in self._growing():
-            part = self._sampler.live.below(inflow.prefix)
-            size = round(max(part.likely, min(inflow.packed_bytes, part.most)))
+        least, likely, most = self._live_sampler.live.size
+        for growth in self._proven_floods():
+            part = self._live_sampler.live.below(growth.prefix)
+            size = round(max(part.likely, min(growth.packed_bytes, part.most)))
             likely = likely + size - part.likely
             most = most + size - part.most
         return ByteRange(least, likely, most)
 
-    def _growing(self) -> list[ResourceGrowth]:
+    def _proven_floods(self) -> list[ResourceGrowth]:
+        """Return the resources whose counts prove a flood: first those that grow right now, fastest first."""
         now = self._clock.monotonic()
-        growing = (each for each in self._inflows.values() if each.proven_bytes_per_second(now))
+        growing = (each for each in self._growths.values() if each.proven_bytes_per_second(now))
         return sorted(
             growing, key=lambda each: (not each.is_growing(now), -each.proven_bytes_per_second(now))
         )
 
-    def _find_floods(self) -> None:
+    def _update_floods(self) -> None:
         now = self._clock.monotonic()
         live = self.live.most
-        growing = self._growing() if live >= _REPORT_FROM * self._store[2] else []
+        growing = self._proven_floods() if live >= _REPORT_FROM_SHARE * self._watched.quota else []
         self.floods = {each.resource: each.flood(now, live) for each in growing}
         self.flood = next(iter(self.floods.values()), None)
 
-    async def _read(self, member: MemberClient, keyspace: Keyspace, quota: int) -> None:
-        """Add the changes since the last reading to the inflows. Start anew if etcd was restored."""
-        entries, head = await read_changes(member, self._revision)
+    async def _read_revisions(self, member: MemberClient, keyspace: Keyspace, quota: int) -> None:
+        """Add the changes since the last reading to each resource's growth. Start anew if etcd was restored."""
+        entries, head = await read_changes(member, self._read_revision)
         # Asked afterwards, so that no restore can lie between this answer and the changes.
         status = await member.status(timeout=_STEP_TIMEOUT_SECONDS)
-        if self._detector.is_restored([status]) or head < self._revision:
+        if self._restore_detector.is_restored([status]) or head < self._read_revision:
             self._reset()
             return
         revisions_read = len({entry.mod_revision for entry in entries})
         # If 200 of 1,000 new revisions were read, each change counts five times.
         scale = (
-            (head - self._revision) / revisions_read if self._revision and revisions_read else 1.0
+            (head - self._read_revision) / revisions_read
+            if self._read_revision and revisions_read
+            else 1.0
         )
-        self._revision = head
+        self._read_revision = head
         now = self._clock.monotonic()
         for prefix, changes in changes_by_prefix(entries, keyspace).items():
             name = changes.resource
-            if name not in self._inflows:
-                if len(self._inflows) >= _MAX_RESOURCES:
-                    del self._inflows[
-                        min(self._inflows.values(), key=lambda i: i.grown_bytes).resource
-                    ]
-                self._inflows[name] = ResourceGrowth(
+            if name not in self._growths:
+                if len(self._growths) >= _MAX_RESOURCES:
+                    least_grown = min(self._growths.values(), key=lambda each: each.grown_bytes)
+                    del self._growths[least_grown.resource]
+                self._growths[name] = ResourceGrowth(
                     name, prefix, quota, is_object=changes.is_object
                 )
-            self._inflows[name].add(now, changes.changes, scale)
+            self._growths[name].add(now, changes.changes, scale)
 
-    async def _count(self, member: MemberClient, inflow: ResourceGrowth) -> None:
+    async def _count_keys(self, member: MemberClient, growth: ResourceGrowth) -> None:
         began = self._clock.monotonic()
-        prefix = inflow.prefix
+        prefix = growth.prefix
         answer = await member.range(
-            prefix, prefix_end(prefix), revision=self._revision, count_only=True
+            prefix, prefix_end(prefix), revision=self._read_revision, count_only=True
         )
-        inflow.correct_by_count(began, answer.count)
-        self._rest_until = began + _REST * (self._clock.monotonic() - began)
+        growth.correct_by_count(began, answer.count)
+        self._no_count_until = began + _REST_PER_COUNT * (self._clock.monotonic() - began)

@@ -1,10 +1,13 @@
-"""Lets a rescue end although live data leaves the file above 90 % of the quota.
+"""Works out how full etcd may be when NOSPACE is disarmed, if the flood that filled it is stopped at once.
 
-A *flood* of new objects has then filled etcd. A *brake* would make the API server deny more of them, but none
-can be created under NOSPACE. So the alarm is disarmed with less room than usual, and the flood is braked at
-once. The room must be enough for ten minutes of all other writes, and for a compaction.
+NOSPACE is usually disarmed only if the files are within 90 % of the quota. After a flood of new objects, no
+compaction or defragmentation gets them there, because the data is live. A brake would make the API server deny
+more such objects, but a brake is itself an object, and cannot be created under NOSPACE. So the alarm is
+disarmed with less room than usual, and the brake is set right afterwards. That room must be enough for ten
+minutes of all other writes, and for a compaction.
 
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+A caller names the flood with `latest_source`, measures it with `read_flood_size`, and passes the resulting
+`disarm_limit` in a `LateBrake` to the code that defragments and disarms.
 """
 
 from __future__ import annotations
@@ -29,11 +32,11 @@ from etcdmaint.storage.usage import entry_file_bytes, file_bytes
 
 _OTHER_WRITES_SECONDS: Final = 600
 # Shares of the quota for those writes: the least, and what is assumed where they are not known.
-_MIN_ROOM = 0.01
-_ASSUMED_ROOM = 0.05
+_MIN_ROOM_SHARE = 0.01
+_ASSUMED_ROOM_SHARE = 0.05
 # The bytes of another write are a small difference of large numbers, so they are kept within these.
-_SMALLEST_WRITE = 300
-_LARGEST_WRITE = 10_000
+_MIN_PUT_BYTES = 300
+_MAX_PUT_BYTES = 10_000
 _TIMEOUT_SECONDS: Final = 30.0
 
 
@@ -73,6 +76,7 @@ class FloodSize:
     size: float
     leases: int
     live: ByteRange | None = None
+    """What the objects take in the file, as estimated from a sample of them."""
 
     @property
     def bytes(self) -> int:
@@ -102,33 +106,46 @@ def disarm_limit(
 ) -> Fraction:
     """Return the share of the quota up to which NOSPACE may be disarmed, if the flood is braked at once.
 
-    The other writes are the member's average since it started, without the flood's. `now` is Unix time.
+    For example, if other writes and a compaction need 3 % of the quota, that is 97 %. The result is rounded
+    down to 0.1 %, and is never below the usual 90 %. `now` is Unix time.
     """
-    other_bytes = _ASSUMED_ROOM * quota
-    if (
-        metrics
-        and metrics.process_start_unix_time
-        and (puts := (metrics.puts or 0) - flood.objects) > 0
-    ):
-        size = ((metrics.put_bytes or 0) - flood.objects * flood.size) / puts
-        bytes_per_put = file_bytes(round(min(max(size, _SMALLEST_WRITE), _LARGEST_WRITE)))
-        uptime = max(now - metrics.process_start_unix_time, 1.0)
-        average = puts * bytes_per_put * _OTHER_WRITES_SECONDS / uptime
-        # The average of a young member is mostly the burst with which its clients start.
-        other_bytes = max(_MIN_ROOM * quota, min(average, max(other_bytes, puts * bytes_per_put)))
-    # Each Lease, and about as many other objects, have their last revision between the flood's values.
+    other_bytes = _room_for_other_writes(flood, metrics, quota, now)
+    # To delete an old revision, a compaction copies the values next to it in the file. Each Lease, and about as
+    # many other objects, have a revision between the flood's values that their next update makes obsolete.
+    obsolete_revisions = 2 * flood.leases
     flood_values = ValueSizes.from_size_counts([(file_bytes(round(flood.size)), flood.objects)])
-    need = round(other_bytes) + copied_by_compaction(flood_values, 2 * flood.leases)
-    # For example, a need of 3 % of the quota gives 97 %. It is rounded down to 0.1 %, and never below the usual
-    # 90 %.
-    return max(HEADROOM_LIMIT, Fraction(1000 * (quota - need) // quota, 1000))
+    needed_bytes = round(other_bytes) + copied_by_compaction(flood_values, obsolete_revisions)
+    return max(HEADROOM_LIMIT, Fraction(1000 * (quota - needed_bytes) // quota, 1000))
+
+
+def _room_for_other_writes(
+    flood: FloodSize, metrics: MemberMetrics | None, quota: int, now: float
+) -> float:
+    """Return the bytes that the other clients write in ten minutes, by the member's average since its start."""
+    assumed_bytes = _ASSUMED_ROOM_SHARE * quota
+    if not (metrics and metrics.process_start_unix_time):
+        return assumed_bytes
+    other_puts = (metrics.puts or 0) - flood.objects
+    if other_puts <= 0:
+        return assumed_bytes
+    mean_put_bytes = ((metrics.put_bytes or 0) - flood.objects * flood.size) / other_puts
+    plausible_put_bytes = min(max(mean_put_bytes, _MIN_PUT_BYTES), _MAX_PUT_BYTES)
+    bytes_since_start = other_puts * file_bytes(round(plausible_put_bytes))
+    uptime_seconds = max(now - metrics.process_start_unix_time, 1.0)
+    expected_bytes = bytes_since_start * _OTHER_WRITES_SECONDS / uptime_seconds
+    # The average of a young member is mostly the burst with which its clients start. So it is not
+    # extrapolated beyond what they have written so far, or beyond the assumed room if that is more.
+    ceiling_bytes = max(assumed_bytes, bytes_since_start)
+    return max(_MIN_ROOM_SHARE * quota, min(expected_bytes, ceiling_bytes))
 
 
 def latest_source(entries: Sequence[KeyValue], keyspace: Keyspace) -> FloodOrigin | None:
     """Name the resource whose new objects are most of these writes, after its deletions are subtracted."""
     written = sum(entry_file_bytes(entry) for entry in entries if entry.version)
     for each in changes_by_prefix(entries, keyspace).values():
+        # etcd reports no size for a deletion, so each is given an estimated, negative one.
         changes = with_deleted_sizes(each.changes)
-        if each.is_object and 2 * sum(change.size for change in changes) > written:
+        net_bytes = sum(change.size for change in changes)
+        if each.is_object and 2 * net_bytes > written:
             return source_of(each.resource, changes)
     return None
