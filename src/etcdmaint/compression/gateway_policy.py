@@ -1,9 +1,10 @@
-"""Defines what the operator and the gateways exchange through etcd: the policy and the gateways' records.
+"""Defines the keys and JSON documents through which the operator and the gateways talk to each other.
 
-A *gateway* is etcdmaint's proxy between an API server and etcd, which compresses values on their way. The
-operator writes the policy to `/etcdmaint.io/gateway<storage prefix>/policy`, and every gateway in front of that
-etcd applies it. With each compressed write, etcd checks that the policy has not changed. Each gateway writes a
-*record*, its own status, below the same prefix.
+A gateway is etcdmaint's proxy between an API server and etcd. It replaces a value by a frame, the compressed
+form that Kubernetes 1.38 defines. All gateways of one etcd must agree on what they compress, so the operator
+writes one `GatewayPolicy` to `/etcdmaint.io/gateway<storage prefix>/policy`. With each compressed write, etcd
+checks that this policy has not changed. Each gateway reports its own status in a `GatewayRecord` below the same
+prefix. The last two functions do a gateway's compression.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ PROBE_OBJECT_NAME: Final = "etcdmaint-probe"
 those reads. That shows whether the API server reaches etcd through a gateway."""
 
 # What malformed JSON can raise, including nesting that is too deep and infinite numbers.
-_UNREADABLE: Final = (
+_MALFORMED_JSON_ERRORS: Final = (
     ValueError,
     TypeError,
     KeyError,
@@ -50,9 +51,9 @@ def records_prefix(prefix: str) -> bytes:
 
 
 def markers_prefix(prefix: str) -> bytes:
-    """Return the key prefix of the markers, one for each resource that may have compressed values.
+    """Return the prefix of the empty keys that mark each resource that may have compressed values.
 
-    The markers remain after the policy is deleted.
+    These keys remain after the policy is deleted, as the compressed values do.
     """
     return f"{_root(prefix)}compressed/".encode()
 
@@ -65,8 +66,8 @@ def _root(prefix: str) -> str:
 class GatewayRecord:
     """The status that a gateway writes to etcd. The operator shows it, and no safety depends on it.
 
-    `probes` counts, by key, how often API servers have asked this gateway for PROBE. `damaged_at` gives, by
-    resource, the last Unix time at which a new frame did not decode to the original value.
+    `probes` counts, by key, how often API servers have asked this gateway for `PROBE_OBJECT_NAME`. `damaged_at`
+    gives, by resource, the last Unix time at which a new frame did not decode to the original value.
     """
 
     name: str
@@ -83,13 +84,17 @@ class GatewayRecord:
             probes = {str(key): int(number) for key, number in document["probes"].items()}
             name = str(document["name"])
             version = str(document["version"])
-            damaged = {str(key): int(at) for key, at in document.get("damagedAt", {}).items()}
-            return (
-                cls(name, version, int(document["policyRevision"]), probes, damaged)
-                if name
-                else None
+            damaged_at = {str(key): int(at) for key, at in document.get("damagedAt", {}).items()}
+            if not name:
+                return None
+            return cls(
+                name=name,
+                version=version,
+                policy_revision=int(document["policyRevision"]),
+                probes=probes,
+                damaged_at=damaged_at,
             )
-        except _UNREADABLE:
+        except _MALFORMED_JSON_ERRORS:
             return None
 
     def render(self) -> bytes:
@@ -108,20 +113,22 @@ class GatewayRecord:
 class GatewayPolicy:
     """Says which values the gateways compress.
 
-    `file` is a policy file, and `policy` its parsed form. Gateways compress and verify each value that it
-    selects, but store the frame only for the resources in `compress`.
-
-    `owner` is the UID of Namespace kube-system in the cluster that writes the policy. `max_value_bytes` is the
-    size in bytes up to which etcd accepts a value that is written back uncompressed. The operator keeps in
-    `paused` the resources that were compressed until an API server bypassed the gateways.
+    A value is stored compressed only if `policy` selects it and its resource is in `compress`. Other selected
+    values are compressed and verified as a trial, and then stored unchanged.
     """
 
     file: bytes = field(repr=False)
+    """A StorageCompressionConfiguration file, which selects values by resource and size."""
     compress: tuple[str, ...] = ()
+    """The resources whose values are really stored compressed."""
     owner: str = ""
+    """The UID of Namespace kube-system in the cluster that writes the policy."""
     max_value_bytes: int = MAX_PLAINTEXT_BYTES
+    """The largest value that etcd accepts when it is written back uncompressed."""
     policy: Policy = field(default_factory=Policy.absent, repr=False)
+    """The parsed form of `file`. It is not stored."""
     paused: tuple[str, ...] = ()
+    """The resources that the operator took out of `compress` when an API server bypassed the gateways."""
 
     @property
     def compressed_or_paused(self) -> tuple[str, ...]:
@@ -136,23 +143,32 @@ class GatewayPolicy:
             frame_format = document["frameFormat"]
             compress = tuple(map(str, document["compress"]))
             owner = str(document["owner"])
-            largest = int(document["largestValue"])
+            max_value_bytes = int(document["largestValue"])
             file = document["file"].encode()
             paused = tuple(map(str, document.get("paused", ())))
-        except _UNREADABLE:
+        except _MALFORMED_JSON_ERRORS:
             raise InvalidInput("policy", "this release cannot read the policy in etcd") from None
         if frame_format != FRAME_FORMAT:
             fault = f"is {frame_format!r}, and this release knows {FRAME_FORMAT} alone"
             raise InvalidInput("policy: frameFormat", fault)
+        # Allow every algorithm, but not the settings that only the beta stage of the file format has.
         policy = Policy.load(
             file, stage=CompressionStage.ALPHA, min_compatibility_version=ANY_RELEASE
         )
-        # Never compress a value that etcd would refuse when it is written back uncompressed.
+        # Lower the size up to which each rule compresses (`ceiling`), because etcd would refuse a larger value
+        # when it is written back uncompressed.
         selected = {
-            selector: replace(rule, ceiling=min(rule.ceiling, largest))
+            selector: replace(rule, ceiling=min(rule.ceiling, max_value_bytes))
             for selector, rule in policy.selected.items()
         }
-        return cls(file, compress, owner, largest, replace(policy, selected=selected), paused)
+        return cls(
+            file=file,
+            compress=compress,
+            owner=owner,
+            max_value_bytes=max_value_bytes,
+            policy=replace(policy, selected=selected),
+            paused=paused,
+        )
 
     def render(self) -> bytes:
         """Return the policy as the JSON that is stored in etcd."""
@@ -162,7 +178,8 @@ class GatewayPolicy:
             **({"paused": self.paused} if self.paused else {}),
             "owner": self.owner,
             "largestValue": self.max_value_bytes,
-            # Gateways of earlier releases know only the draft's name for the list of entries.
+            # Gateways of earlier releases know the list only as `resources`, its name in the KEP's draft,
+            # and not as `compressionResources`, its name in Kubernetes 1.38.
             "file": self.file.decode().replace(f"\n{RELEASED_FIELD}:", f"\n{DRAFT_FIELD}:"),
         }
         return json.dumps(document, indent=1).encode()
@@ -172,14 +189,14 @@ def owner_of(data: bytes) -> str | None:
     """Return the owner of a stored policy, even one that this release cannot apply, or None."""
     try:
         return str(json.loads(data)["owner"])
-    except _UNREADABLE:
+    except _MALFORMED_JSON_ERRORS:
         return None
 
 
 def gateway_transformers(
     policy: Policy, prefix: bytes, metrics: Metrics | None = None
 ) -> Transformers:
-    """Return the transformers for a gateway, which compress but do not encrypt."""
+    """Return the objects that turn each resource's values into frames. A gateway's do not encrypt."""
     return Transformers(policy, lambda *_: Identity(), metrics=metrics, prefix=prefix)
 
 
@@ -189,7 +206,9 @@ def verified_frame(transformer: Transformer, value: bytes, key: bytes) -> bytes 
     A frame is not framed again, and an encrypted value would not compress. Raises FrameError if the new frame
     does not decode to the value.
     """
-    if value[:1] == b"\0" or value.startswith(ENCRYPTED_MAGIC):
+    # Only a frame begins with a zero byte: no serializer of Kubernetes writes one there.
+    is_frame = value[:1] == b"\0"
+    if is_frame or value.startswith(ENCRYPTED_MAGIC):
         return None
     frame = transformer.to_storage(value, key)
     # The rule does not compress this value, so the transformer has returned it unchanged.

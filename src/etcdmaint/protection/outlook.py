@@ -1,9 +1,12 @@
-"""Says in one sentence what quota protection would absorb on a cluster's hosts. Pure.
+"""Says in one sentence how heavy a writer quota protection could keep up with on a cluster's hosts. No I/O.
 
-It asks `overloads`, by which protection itself decides, about ever larger writers. Without a reading of the
-heap, only the rules that bear a writer for good can hold.
+Quota protection compacts and defragments so that a client that floods etcd does not stop the cluster. But the
+client then goes on writing, and its raft log can exhaust a member's disk or memory. Protection stands back if
+it sees that risk, so users should know the limit in advance. To find it, this file passes ever heavier
+imaginary writers to `overloads`, the check that protection itself uses.
 
-Each change of the sentence is a write to etcd. So its inputs move slowly, and its figures are powers of two.
+The sentence is stored in etcd, so each change of it costs a write. That is why it is computed from figures that
+move slowly, and names only powers of two.
 """
 
 from __future__ import annotations
@@ -32,7 +35,7 @@ from etcdmaint.protection.unknown_sizes import unknown_sizes
 from etcdmaint.quantities import format_size
 
 # From 1Ki to 1Mi, which is the most that a ConfigMap can have.
-_VALUES = tuple(1 << n for n in range(10, 21))
+_VALUE_SIZES = tuple(1 << n for n in range(10, 21))
 # From 1Mi to 16Mi a second. The benchmarks have measured that early compaction keeps up with that.
 _RATES = tuple(1 << n for n in range(20, 25))
 
@@ -41,39 +44,63 @@ def describe_outlook(target: Target, observation: ClusterStatus) -> str:
     """Return the sentence, or "" if no member has answered, or none has a quota."""
     statuses = [status for _, status in observation.voter_statuses()]
     quotas = [member_sizes(target, observation, each.header.member_id).quota for each in statuses]
-    if unknown := statuses and unknown_sizes(target, observation):
+    if statuses and (unknown := unknown_sizes(target, observation)):
         return f"Quota protection would be limited, because {unknown}."
     if UNKNOWN_QUOTA in quotas:
         return f"Quota protection would need the members' quota: set {target.setting_names.quota}."
     if not (quota := smallest_quota(quotas)):
         return ""
+    # A member whose volume is not measured is assumed to have the smallest one that is.
     target = with_other_volume(target, observation)
-    full = MemberSizes(quota, 0, quota)
-    if any(why_copy_does_not_fit(target, each, None, full, urgent=True) for each in statuses):
+    # The best case for defragmenting a file at its quota: nothing is in use, so the copy is smallest.
+    full_file = MemberSizes(db_size=quota, db_size_in_use=0, quota=quota)
+    if any(
+        why_copy_does_not_fit(target, each, metrics=None, sizes=full_file, urgent=True)
+        for each in statuses
+    ):
         return (
             "Quota protection would not help, because a volume has no room for a file at its quota."
         )
-    # The file bounds the live data. Unlike the bytes in use, it does not swing with each compaction.
-    live = min(max(each.db_size for each in statuses), int(HEADROOM_LIMIT * quota))
-    fill = NextFill.after_rescue(quota, live)
-    observation = _with_only_keys(observation)
-
-    def lacking(value: int, rate: int) -> list[Overload]:
-        writer = FillingWrites(value, rate, recent_bytes=CACHE_SECONDS * rate)
-        return overloads(target, observation, quota, fill, writer)
-
-    if found := lacking(_VALUES[0], _RATES[0]):
-        return f"Quota protection would absorb no lasting burst, because {found[0].member} {found[0].why}."
-    value = _largest(_VALUES, lambda each: lacking(each, _RATES[0]))
-    rate = _largest(_RATES, lambda each: lacking(value, each))
-    return (
-        "On these hosts, quota protection would absorb a client that keeps rewriting values of "
-        f"{format_size(value)} at {format_size(rate)} a second."
+    return _describe_heaviest_writer(
+        target, observation, quota, db_size=max(each.db_size for each in statuses)
     )
 
 
-def _with_only_keys(observation: ClusterStatus) -> ClusterStatus:
-    """Keep only the number of keys of each member's /metrics, rounded up to a power of two."""
+def _describe_heaviest_writer(
+    target: Target, observation: ClusterStatus, quota: int, *, db_size: int
+) -> str:
+    """Name the largest value size that the members can take at the lowest rate, and its highest rate."""
+    # dbSize bounds the live data, and unlike dbSizeInUse it does not swing with each compaction. With more live
+    # data than `HEADROOM_LIMIT` of the quota, NOSPACE would not be disarmed.
+    live_bytes = min(db_size, int(HEADROOM_LIMIT * quota))
+    # What clients can write between the disarming of NOSPACE and the next alarm.
+    fill = NextFill.after_rescue(quota, live_bytes)
+    observation = _with_stable_metrics(observation)
+
+    def overloaded_members(value_bytes: int, rate: int) -> list[Overload]:
+        """Return the members whose disk or memory such a writer could exhaust."""
+        # The writer is taken to have run long enough to fill kube-apiserver's watch cache.
+        writer = FillingWrites(
+            entry_bytes=value_bytes, rate=rate, recent_bytes=CACHE_SECONDS * rate
+        )
+        return overloads(target, observation, quota, fill, writer)
+
+    if found := overloaded_members(_VALUE_SIZES[0], _RATES[0]):
+        return f"Quota protection would absorb no lasting burst, because {found[0].member} {found[0].why}."
+    value_bytes = _largest_tolerated(_VALUE_SIZES, lambda each: overloaded_members(each, _RATES[0]))
+    rate = _largest_tolerated(_RATES, lambda each: overloaded_members(value_bytes, each))
+    return (
+        "On these hosts, quota protection would absorb a client that keeps rewriting values of "
+        f"{format_size(value_bytes)} at {format_size(rate)} a second."
+    )
+
+
+def _with_stable_metrics(observation: ClusterStatus) -> ClusterStatus:
+    """Keep only the number of keys of each member's /metrics, rounded up to a power of two.
+
+    The other metrics, such as the size of the heap, change all the time. Without them, `overloads` cannot count
+    on a member's memory use being low at the moment.
+    """
     metrics = {
         member_id: MemberMetrics(keys=1 << each.keys.bit_length())
         for member_id, each in observation.metrics.items()
@@ -82,6 +109,11 @@ def _with_only_keys(observation: ClusterStatus) -> ClusterStatus:
     return replace(observation, metrics=metrics)
 
 
-def _largest(sizes: Sequence[int], lacking: Callable[[int], list[Overload]]) -> int:
-    """Return the largest of the ascending sizes for which nothing is lacking. The first is known to be one."""
-    return sizes[bisect_left(sizes, True, lo=1, key=lambda each: bool(lacking(each))) - 1]
+def _largest_tolerated(
+    sizes: Sequence[int], overloaded_members: Callable[[int], list[Overload]]
+) -> int:
+    """Return the largest of the ascending `sizes` that overloads no member. The first is known not to."""
+    first_too_large = bisect_left(
+        sizes, True, lo=1, key=lambda each: bool(overloaded_members(each))
+    )
+    return sizes[first_too_large - 1]

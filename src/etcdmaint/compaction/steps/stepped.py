@@ -1,19 +1,17 @@
 """Compacts up to a revision in several steps, where one compaction could take the file past the quota.
 
-A compaction copies each page from which it deletes a revision, and the file can grow by those *copies*. A
-*step* compacts only as many revisions as have room. Before each step, the members are measured again. The
-commands that compact, purge or rewrite values use `SteppedCompaction`, through `cli/compaction/stepping.py`.
+etcd copies each page from which a compaction deletes a revision, so the file can grow before any space is
+freed, and raise NOSPACE. Each step therefore compacts only as many revisions as have space for their copies,
+and the next step reuses the pages that it has freed. While a backup (a snapshot download) is being read, no
+page is freed, so the steps wait for it.
 
-Compactors hold an *election* by writing compact_rev_key, and only the last step takes part in it. Each write of
-compact_rev_key costs the regular compactor a round, and every step walks all keys. So where steps are slow,
-that compactor still comes, and has less to do.
+kube-apiserver's compactors elect who compacts next by writing compact_rev_key, and each such write makes the
+others skip a round. Only our last step writes that key. So if the steps are slow, the regular compaction still
+comes, and has less to do.
 
-`usage.spare` is by how many bytes the file is below the quota, or the free space of a disk that fills first.
-The *reserve* is the part of that which is left to other clients.
-
-A *backup* is the read of a snapshot, during which no page is freed. A member's /metrics may
-show only an *open read*, which can be a backup or range requests: that counts as `BackupState.UNKNOWN`. A
-verdict has the `revisions` that fit now, and the `limited_by` that keeps it from taking all.
+`SteppedCompaction` repeats two things: `_plan` measures the members and chooses a step, and `_take_step`
+compacts. The arithmetic is in `decision.py`. The commands that compact, purge or rewrite values use all this
+through `cli/compaction/stepping.py`.
 """
 
 from __future__ import annotations
@@ -21,18 +19,18 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Collection
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, Protocol
 
 from etcdmaint.compaction.election import (
-    ALWAYS_COMPACTED,
     PHYSICAL_TIMEOUT_SECONDS,
     ElectionState,
     run_round_on_any_voter,
     wait_for_compaction,
 )
 from etcdmaint.compaction.manual import History, read_history
+from etcdmaint.compaction.steps.backup_watch import BackupWatch
 from etcdmaint.compaction.steps.decision import (
     CompactionAllowance,
     CompactionSpace,
@@ -56,7 +54,6 @@ from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.backups import (
     UNFREED_QUOTA_SHARE,
     BackupState,
-    Commit,
     ask_for_backups,
     combined_backup_state,
 )
@@ -70,7 +67,7 @@ from etcdmaint.health.room.fit import (
 _FEW_STEPS: Final = 10
 # With large values it takes longer: a scan at 20 MiB/s gets this far in a quick step of 0.1 s.
 _BYTES_SCANNED_IN_A_STEP: Final = 2 << 20
-# A backup that takes longer may never end, and `compact` has to.
+# The limit of a wait for a backup that may never end, so that the command does not hang.
 _BACKUP_WAIT_SECONDS: Final = 300.0
 
 
@@ -83,13 +80,15 @@ def needs_no_steps(usage: QuotaUsage) -> bool:
     ).covers_all
 
 
-def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> CompactionSpace:
-    """Describe the room for a step. `beside` has the values next to the old revisions, if they were scanned."""
+def _space_for_step(
+    usage: QuotaUsage, free_bytes: int, neighbors: ValueSizes | None
+) -> CompactionSpace:
+    """Describe the space for a step. `neighbors` are the values next to the old revisions, if scanned."""
     return CompactionSpace(
-        free_bytes=free,
+        free_bytes=free_bytes,
         in_use=usage.in_use,
         values=usage.values,
-        neighbor_values=beside,
+        neighbor_values=neighbors,
         max_share_per_step=STEP_SHARE,
     )
 
@@ -102,6 +101,27 @@ class NoStepFits(ClusterNotHealthy):
             "NoRoom",
             f"etcd has no room for the pages that a compaction copies. {usage.shortage_text}.",
         )
+
+
+class _MeasureAgain(Exception):
+    """Planning has scanned the store. Clients went on writing meanwhile, so it has to start over."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Measurement:
+    """What one step is planned by."""
+
+    usage: QuotaUsage
+    member: MemberClient
+    """The member that is asked how many keys were deleted."""
+    free_bytes: int
+    """By how much the file may grow: the bytes below the quota, less the reserve for other clients."""
+    space: CompactionSpace
+    to_compact: HistoryToCompact
+    has_open_read: bool
+    """Whether some member may have an open read, of which it is unknown if it is a backup."""
+    is_backup_unknown: bool
+    """Whether a backup is neither shown nor ruled out, for example because no /metrics can be read."""
 
 
 class Store(Protocol):
@@ -131,11 +151,8 @@ class SteppedCompaction:
     any client has compacted. `steps` counts this object's own steps, and `stepped_to` is the revision of its
     last one.
 
-    `_plan` keeps state between steps: the last measurement (`_usage`), the reserve, which is chosen once, and
-    the last scan's sizes of the values next to old revisions (`_neighbors`). `allowed_compaction` says how many
-    revisions of a `HistoryToCompact`, the history that is left, fit into a `CompactionSpace`.
-
-    Under NOSPACE, the rest is compacted at once. `require_disk` is called first, and may raise.
+    Under NOSPACE, growing past the quota does no further harm, so the rest is compacted at once. A full disk
+    would, so `require_disk` is called first, and may raise.
     """
 
     def __init__(
@@ -151,13 +168,15 @@ class SteppedCompaction:
         self._revision = revision
         self._store = store
         self._timeout = timeout
-        self._neighbors: ValueSizes | None = None
-        self._usage = QuotaUsage()
-        self._reserve = self._next_scan_step = 0
+        self._backups = BackupWatch(cluster, max_wait_seconds=_BACKUP_WAIT_SECONDS)
+        self._last_usage = QuotaUsage()
+        self._reserve_bytes = 0
+        self._scanned_neighbors: ValueSizes | None = None
+        self._next_scan_step = 0
         self._in_use_before_steps = 0
-        self._read_awaited_until: float | None = None
-        self._members_with_possible_backup = set[int]()
-        self.compacted = self.steps = self.stepped_to = 0
+        self.compacted = 0
+        self.steps = 0
+        self.stepped_to = 0
 
     async def is_done(self) -> bool:
         """Whether any client has compacted that far. Raises EtcdError."""
@@ -187,15 +206,14 @@ class SteppedCompaction:
             if self._is_done(history):
                 return
             # RevisionCompacted means that another client has compacted meanwhile. The step is planned again.
-            with contextlib.suppress(RevisionCompacted):
-                if (verdict := await self._plan(history, voters)) is None:
-                    continue
-                if verdict.limited_by is LimitedBy.SNAPSHOT:
-                    await self._wait_for_snapshot(voters, self._usage.bytes_below_quota)
-                elif verdict.revisions:
-                    await self._take_step(voters, history, verdict.revisions)
+            with contextlib.suppress(RevisionCompacted, _MeasureAgain):
+                allowance = await self._plan(history, voters)
+                if allowance.limited_by is LimitedBy.SNAPSHOT:
+                    await self._wait_for_backup(voters)
+                elif allowance.revisions:
+                    await self._take_step(voters, history, allowance.revisions)
                 else:
-                    raise NoStepFits(self._usage)
+                    raise NoStepFits(self._last_usage)
 
     async def preview(
         self, *, assume_possible_backup: bool = False, may_scan: bool = False
@@ -209,16 +227,15 @@ class SteppedCompaction:
         if history.revision < self._revision or self._is_done(history):
             return CompactionAllowance(0)
         voters = await self._answering_voters()
-        verdict = None
-        while verdict is None:
-            verdict = await self._plan(
-                history,
-                voters,
-                is_preview=True,
-                assume_possible_backup=assume_possible_backup,
-                may_scan=may_scan,
-            )
-        return verdict
+        while True:
+            with contextlib.suppress(_MeasureAgain):
+                return await self._plan(
+                    history,
+                    voters,
+                    is_preview=True,
+                    assume_possible_backup=assume_possible_backup,
+                    may_scan=may_scan,
+                )
 
     async def predict_slow_steps(self) -> SlowSteps | None:
         """Predict the steps, if they are slow because a backup cannot be ruled out. Raises EtcdError."""
@@ -227,26 +244,27 @@ class SteppedCompaction:
         if history.revision < self._revision or self._is_done(history) or needs_no_steps(usage):
             return None
         voters = await self._answering_voters()
-        room = _room(usage, usage.bytes_below_quota - initial_reserve_bytes(usage), None)
-        backlog = await self._backlog(history, usage, voters, BackupState.UNKNOWN)
-        if (slow := slow_steps(room, backlog)) is None:
+        free_bytes = usage.bytes_below_quota - initial_reserve_bytes(usage)
+        space = _space_for_step(usage, free_bytes, neighbors=None)
+        to_compact = await self._history_to_compact(history, usage, voters, BackupState.UNKNOWN)
+        if (slow := slow_steps(space, to_compact)) is None:
             return None
-        backups = await ask_for_backups(self._cluster, voters, self._commit)
+        backups = await ask_for_backups(self._cluster, voters, self._backups.commit)
         if combined_backup_state(backups.values()) is not BackupState.UNKNOWN:
             return None
         unverified = [each for each in backups if backups[each] is BackupState.UNKNOWN] or voters
         member = next(each for each in self._cluster.members if each.id in unverified)
         without_backup = await self._decide_step(
-            voters[member.id], room, replace(backlog, assume_snapshot=False)
+            voters[member.id], space, replace(to_compact, assume_snapshot=False)
         )
         return replace(
             slow, member=member, has_open_read=bool(backups), fits_at_once=without_backup.covers_all
         )
 
     async def take_all_but_last_step(self, key_version: int) -> CompactionAllowance | None:
-        """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
+        """Take every step but the last, which the caller takes by writing compact_rev_key. Raises EtcdError.
 
-        Return the verdict if the rest may not fit, else None. It is None too once that round will compact
+        Return the allowance if the rest may not fit, else None. Also return None once the caller would compact
         nothing: if compact_rev_key no longer has this version, or etcd was restored or compacted that far.
         """
         # The loop first waits for earlier compactions. That wait can block writes behind a long read, so the
@@ -261,22 +279,23 @@ class SteppedCompaction:
             is_restored = history.revision < self._revision
             if is_restored or self._is_done(history) or history.key_version != key_version:
                 return None
-            with contextlib.suppress(RevisionCompacted):
-                if (verdict := await self._plan(history, voters)) is None:
-                    continue
-                if verdict.limited_by is LimitedBy.SNAPSHOT and waits_for_backup:
+            with contextlib.suppress(RevisionCompacted, _MeasureAgain):
+                allowance = await self._plan(history, voters)
+                if allowance.limited_by is LimitedBy.SNAPSHOT and waits_for_backup:
                     waits_for_backup = await self._backup_ends_soon(voters)
-                elif verdict.covers_all or not verdict.revisions:
-                    return None if verdict.covers_all else verdict
+                elif allowance.covers_all:
+                    return None
+                elif not allowance.revisions:
+                    return allowance
                 else:
-                    await self._take_step(voters, history, verdict.revisions)
+                    await self._take_step(voters, history, allowance.revisions)
 
     async def _take_step(
         self, voters: dict[int, MemberClient], history: History, step: int
     ) -> None:
         """Compact `step` more revisions, and count the step."""
         if not self.steps:
-            self._in_use_before_steps = self._usage.in_use
+            self._in_use_before_steps = self._last_usage.in_use
         await self._compact(list(voters.values()), history, self.compacted + step)
         self.compacted = self.stepped_to = self.compacted + step
         self.steps += 1
@@ -300,103 +319,119 @@ class SteppedCompaction:
         is_preview: bool = False,
         assume_possible_backup: bool = False,
         may_scan: bool = True,
-    ) -> CompactionAllowance | None:
-        """Return how far to compact now, or None if the store was scanned, and has to be measured again.
+    ) -> CompactionAllowance:
+        """Measure the members, and return how far to compact now. Raises _MeasureAgain after a scan.
 
-        A preview makes no member commit. If the quota limits the step, this tries in order:
-        to wait for an open read, to scan for a better bound, to assume no backup, to use the last reserve, and
-        to take one revision that has deleted many keys.
+        The options are those of `preview`. A preview only reads, so it makes no member commit.
         """
-        wanted = self._revision - self.compacted
+        revisions_left = self._revision - self.compacted
         if await self.is_full():
             if self._require_disk:
                 await self._require_disk()
             return allowed_compaction(
                 CompactionSpace(nospace_armed=True),
-                HistoryToCompact(wanted, history.uncompacted_revisions),
+                HistoryToCompact(revisions_left, history.uncompacted_revisions),
             )
-        usage = self._usage = await self._store.usage()
-        if needs_no_steps(usage):
-            return CompactionAllowance(wanted)
-        self._reserve = self._reserve or initial_reserve_bytes(usage)
-        free = usage.bytes_below_quota - self._reserve
-        backups = await self._backups(voters, None if is_preview else self._commit)
-        backup = combined_backup_state(backups.values())
-        backlog = await self._backlog(history, usage, voters, backup)
-        member = next(iter(voters.values()))
-        room = replace(
-            _room(usage, free, self._neighbors), snapshot_in_progress=backup is BackupState.YES
-        )
-        verdict = await self._decide_step(member, room, backlog)
-        if verdict.limited_by is not LimitedBy.QUOTA:
-            return verdict
-        shows_read = BackupState.UNKNOWN in backups.values() and not is_preview
-        if shows_read and self._waits_for_read(usage, verdict):
-            return partial_allowance(0, replace(room, snapshot_in_progress=True))
+        self._last_usage = await self._store.usage()
+        if needs_no_steps(self._last_usage):
+            return CompactionAllowance(revisions_left)
+        measured = await self._measure(history, self._last_usage, voters, may_commit=not is_preview)
+        allowance = await self._decide_step(measured.member, measured.space, measured.to_compact)
+        if allowance.limited_by is not LimitedBy.QUOTA:
+            return allowance
+
+        # The quota limits the step. If an open read may be the cause, have the caller wait as for a backup.
+        if measured.has_open_read and not is_preview and self._is_stuck(measured.usage, allowance):
+            self._backups.suspect_backup()
+            if self._backups.is_backup_suspected:
+                return partial_allowance(0, replace(measured.space, snapshot_in_progress=True))
         # Without a scan, the largest values are assumed to be copied. A scan pays off if many steps are left.
-        is_small = verdict.revisions * _FEW_STEPS < wanted
-        if may_scan and self.steps >= self._next_scan_step and is_small and free > 0:
-            deleted = await net_deleted_keys(member, self.compacted, self._revision, self._timeout)
-            self._neighbors = await self._store.read_neighbor_values(
-                self.compacted, self._revision, deleted
-            )
-            # Large values stop counting once the steps have passed them, which only a new scan shows.
-            # Other clients use up the room meanwhile, so the steps get at least as much time first.
-            cost = max(_FEW_STEPS, usage.values.total_bytes // _BYTES_SCANNED_IN_A_STEP)
-            # `cost` is a scan's time in steps. For example, at a cost of 10, scans come after 0, 10, 30 and 70
-            # steps.
-            self._next_scan_step = 2 * self.steps + cost
-            return None
-        if not verdict.revisions and backup is BackupState.UNKNOWN and not assume_possible_backup:
+        has_many_steps_left = allowance.revisions * _FEW_STEPS < revisions_left
+        is_scan_due = self.steps >= self._next_scan_step
+        if may_scan and is_scan_due and has_many_steps_left and measured.free_bytes > 0:
+            await self._scan_neighbors(measured)
+            raise _MeasureAgain
+        if allowance.revisions:
+            return allowance
+
+        # Not even one revision fits, so be less careful.
+        if measured.is_backup_unknown and not assume_possible_backup:
             # A backup that is not ruled out makes the steps smaller, but is no reason to refuse.
-            backlog = replace(backlog, assume_snapshot=False)
-            verdict = await self._decide_step(member, room, backlog)
-        if not verdict.revisions:
-            # A purge may have left only the smallest reserve. Go down to that only for a step that takes all:
-            # further steps would take the rest of the room from other clients.
-            last_room = replace(
-                room, free_bytes=usage.bytes_below_quota - purge_reserve(usage, last_resort=True)
-            )
-            if (whole := await self._decide_step(member, last_room, backlog)).covers_all:
-                return whole
-            if may_scan and await self._bulk_deletion_fits(member, free, backlog):
-                return CompactionAllowance(wanted) if wanted == 1 else partial_allowance(1, room)
-        return verdict
+            to_compact = replace(measured.to_compact, assume_snapshot=False)
+            measured = replace(measured, to_compact=to_compact)
+            allowance = await self._decide_step(measured.member, measured.space, to_compact)
+            if allowance.revisions:
+                return allowance
+        return await self._last_resort(measured, may_scan=may_scan) or allowance
 
-    async def _backups(
-        self, voters: Collection[int], commit: Commit | None
-    ) -> dict[int, BackupState]:
-        """Return for each member whose /metrics can be read whether a backup is being read from it.
-
-        Those decide for all members, since k3s serves each member's /metrics only on its own host. A member
-        whose /metrics are lost stays in the answer as unknown, unless they had last ruled out a backup.
-        """
-        answers = dict.fromkeys(
-            self._members_with_possible_backup.intersection(voters), BackupState.UNKNOWN
+    async def _measure(
+        self,
+        history: History,
+        usage: QuotaUsage,
+        voters: dict[int, MemberClient],
+        *,
+        may_commit: bool,
+    ) -> _Measurement:
+        """Ask the members for backups, and describe the space and the history for the next step."""
+        # The reserve is chosen once. Otherwise it would shrink with each step that makes the file grow.
+        self._reserve_bytes = self._reserve_bytes or initial_reserve_bytes(usage)
+        free_bytes = usage.bytes_below_quota - self._reserve_bytes
+        member_states = (await self._backups.states(voters, may_commit=may_commit)).values()
+        backup = combined_backup_state(member_states)
+        to_compact = await self._history_to_compact(history, usage, voters, backup)
+        space = _space_for_step(usage, free_bytes, self._scanned_neighbors)
+        return _Measurement(
+            usage=usage,
+            member=next(iter(voters.values())),
+            free_bytes=free_bytes,
+            space=replace(space, snapshot_in_progress=backup is BackupState.YES),
+            to_compact=to_compact,
+            has_open_read=BackupState.UNKNOWN in member_states,
+            is_backup_unknown=backup is BackupState.UNKNOWN,
         )
-        answers |= await ask_for_backups(self._cluster, voters, commit)
-        self._members_with_possible_backup = {
-            each for each in answers if answers[each] is not BackupState.NO
-        }
-        return answers
 
-    def _waits_for_read(self, usage: QuotaUsage, verdict: CompactionAllowance) -> bool:
-        """Return whether to wait for an open read as for a backup, because steps free nothing or do not fit.
+    def _is_stuck(self, usage: QuotaUsage, allowance: CompactionAllowance) -> bool:
+        """Return whether no step fits, or the bytes in use have grown as if the steps freed no pages."""
+        added_bytes = usage.in_use - self._in_use_before_steps if self.steps else 0
+        return not allowance.revisions or added_bytes > UNFREED_QUOTA_SHARE * usage.quota
 
-        The read may also be range requests that overlap without end. So the first True starts a time limit.
-        """
-        added = usage.in_use - self._in_use_before_steps if self.steps else 0
-        # A step fits, and the steps so far have added little to the bytes in use, so their pages are being
-        # freed.
-        if verdict.revisions and added <= UNFREED_QUOTA_SHARE * usage.quota:
-            return False
-        if self._read_awaited_until is None:
-            self._read_awaited_until = asyncio.get_running_loop().time() + _BACKUP_WAIT_SECONDS
-        return self._is_read_awaited
+    async def _scan_neighbors(self, measured: _Measurement) -> None:
+        """Scan the store for the values that the remaining steps can copy, and schedule the next scan."""
+        deleted_keys = await net_deleted_keys(
+            measured.member, self.compacted, self._revision, self._timeout
+        )
+        self._scanned_neighbors = await self._store.read_neighbor_values(
+            self.compacted, self._revision, deleted_keys
+        )
+        # Large values stop counting once the steps have passed them, which only a new scan shows. But other
+        # clients use up the space during a scan, so the steps get at least as much time first. If a scan takes
+        # as long as 10 steps, scans come after 0, 10, 30 and 70 steps.
+        steps_per_scan = max(
+            _FEW_STEPS, measured.usage.values.total_bytes // _BYTES_SCANNED_IN_A_STEP
+        )
+        self._next_scan_step = 2 * self.steps + steps_per_scan
 
-    @property
-    def _is_read_awaited(self) -> bool:
-        return asyncio.get_running_loop().time() < (self._read_awaited_until or 0)
+    async def _last_resort(
+        self, measured: _Measurement, *, may_scan: bool
+    ) -> CompactionAllowance | None:
+        """Return a step that fits although no usual one does, or None."""
+        # A purge of many objects may have left only the smallest reserve. Go down to that only for a step that
+        # compacts everything, because further steps would take the rest of the space from other clients.
+        usage = measured.usage
+        free_bytes = usage.bytes_below_quota - purge_reserve(usage, last_resort=True)
+        allowance = await self._decide_step(
+            measured.member, replace(measured.space, free_bytes=free_bytes), measured.to_compact
+        )
+        if allowance.covers_all:
+            return allowance
+        if may_scan and await self._bulk_deletion_fits(
+            measured.member, measured.free_bytes, measured.to_compact
+        ):
+            is_last_revision = measured.to_compact.revisions_to_compact == 1
+            if is_last_revision:
+                return CompactionAllowance(1)
+            return partial_allowance(1, measured.space)
+        return None
 
     async def is_full(self) -> bool:
         """Whether NOSPACE is armed. Raises EtcdError."""
@@ -405,12 +440,12 @@ class SteppedCompaction:
         )
         return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
 
-    async def _backlog(
+    async def _history_to_compact(
         self, history: History, usage: QuotaUsage, voters: Collection[int], backup: BackupState
     ) -> HistoryToCompact:
         """Describe the history that is left to compact."""
-        pages = await asyncio.gather(*(self._cluster.metrics(each) for each in voters))
-        puts = max((page.puts or 0 for page in pages if page), default=0)
+        scrapes = await asyncio.gather(*(self._cluster.metrics(each) for each in voters))
+        puts = max((scrape.puts or 0 for scrape in scrapes if scrape), default=0)
         return HistoryToCompact(
             self._revision - self.compacted,
             history.uncompacted_revisions,
@@ -418,70 +453,62 @@ class SteppedCompaction:
             assume_snapshot=backup is not BackupState.NO,
         )
 
-    async def _commit(self, member_id: int) -> None:
-        """Have a member commit. It does so before it refuses this request, and changes no key."""
-        member = self._cluster.client(member_id)
-        with contextlib.suppress(RevisionCompacted):
-            await member.compact(ALWAYS_COMPACTED, physical=True, timeout=PHYSICAL_TIMEOUT_SECONDS)
-
     async def _backup_ends_soon(self, voters: Collection[int]) -> bool:
         """Wait for a backup for a limited time. Return False if the time has run out."""
         try:
             async with asyncio.timeout(_BACKUP_WAIT_SECONDS):
-                await self._wait_for_snapshot(voters, self._usage.bytes_below_quota)
+                await self._wait_for_backup(voters)
         except TimeoutError:
             return False
         return True
 
-    async def _wait_for_snapshot(self, voters: Collection[int], spare: int) -> None:
-        """Wait until no snapshot is read, another client compacts, etcd is full, or more than `spare` is free.
-
-        Members are made to commit only while an open read is taken for a backup: a commit shows if it has
-        ended.
-        """
-        compacted = self.compacted
-        while not (await self.is_done() or self.compacted != compacted or await self.is_full()):
+    async def _wait_for_backup(self, voters: Collection[int]) -> None:
+        """Wait until the backup ends, another client compacts, etcd is full, or the file has more space."""
+        compacted_before = self.compacted
+        below_quota_before = self._last_usage.bytes_below_quota
+        # `is_done` updates `self.compacted`.
+        while not (
+            await self.is_done() or self.compacted != compacted_before or await self.is_full()
+        ):
             await self._store.wait_for_snapshot()
-            commit = self._commit if self._is_read_awaited else None
-            answers = (await self._backups(voters, commit)).values()
-            is_read = BackupState.YES in answers or (
-                self._is_read_awaited and BackupState.UNKNOWN in answers
-            )
-            if not is_read or (await self._store.usage()).bytes_below_quota > spare:
+            if not await self._backups.is_backup_running(voters):
+                return
+            if (await self._store.usage()).bytes_below_quota > below_quota_before:
                 return
 
     async def _bulk_deletion_fits(
-        self, member: MemberClient, free: int, to_compact: HistoryToCompact
+        self, member: MemberClient, free_bytes: int, to_compact: HistoryToCompact
     ) -> bool:
         """Return whether the next revision has deleted many keys, and copies of just their neighbors fit."""
         first = self.compacted
         last = self.compacted + 1
-        if (lost := await net_deleted_keys(member, first, last, self._timeout)) <= 1:
+        if (deleted_keys := await net_deleted_keys(member, first, last, self._timeout)) <= 1:
             return False
-        beside = await self._store.read_neighbor_values(first, last, lost)
+        neighbors = await self._store.read_neighbor_values(first, last, deleted_keys)
         return allowed_compaction(
-            CompactionSpace(free_bytes=free, values=beside),
-            replace(to_compact, revisions_to_compact=1, mass_deleted_keys=lost),
+            CompactionSpace(free_bytes=free_bytes, values=neighbors),
+            replace(to_compact, revisions_to_compact=1, mass_deleted_keys=deleted_keys),
         ).covers_all
 
     async def _decide_step(
-        self, member: MemberClient, room: CompactionSpace, to_compact: HistoryToCompact
+        self, member: MemberClient, space: CompactionSpace, to_compact: HistoryToCompact
     ) -> CompactionAllowance:
         """Return the step that fits, made smaller if its revisions have deleted many keys at once."""
 
-        def fits(step: int, bulk: int) -> bool:
+        def fits(step: int, mass_deleted_keys: int) -> bool:
             return allowed_compaction(
-                room, replace(to_compact, revisions_to_compact=step, mass_deleted_keys=bulk)
+                space,
+                replace(to_compact, revisions_to_compact=step, mass_deleted_keys=mass_deleted_keys),
             ).covers_all
 
-        verdict = allowed_compaction(room, to_compact)
+        allowance = allowed_compaction(space, to_compact)
         step = await halve_for_mass_deletion(
-            member, self.compacted, verdict.revisions, fits, self._timeout
+            member, self.compacted, allowance.revisions, fits, self._timeout
         )
-        return verdict if step == verdict.revisions else partial_allowance(step, room)
+        return allowance if step == allowance.revisions else partial_allowance(step, space)
 
     async def _compact(self, voters: list[MemberClient], history: History, revision: int) -> None:
-        """Compact to a revision. The last step goes through the election, unless the key announces it."""
+        """Compact to a revision. The last step writes compact_rev_key, unless that names it or a later one."""
         if revision < self._revision or (history.key_revision or 0) >= revision:
             await voters[0].compact(revision, timeout=self._timeout)
             return

@@ -1,18 +1,18 @@
 """Encrypts and decrypts the values of a KMS v2 provider, for `chain`.
 
-A *seed* is a random secret from which each value's data key is derived. The plugin wraps (encrypts) the seed,
-and each value stores that wrapped seed. Unwrapped seeds are cached, so few values need a call to the plugin.
+Each value's data key is derived from a random secret, the seed. The KMS plugin wraps (encrypts) the seed, and
+each value stores that wrapped seed. Unwrapped seeds are cached, so few values need a call to the plugin.
 
 This reads all that kube-apiserver has written with KMS v2, and writes the form that it has used since 1.29. The
 older form wraps a data key directly. Such a key is never used to encrypt: its nonces count up within one
 process, so a second writer would repeat them.
 
-Once the plugin's status is a minute old, the next caller asks for it again. A new key ID leads to a new seed,
-and makes values with other key IDs *stale*: they should be rewritten. So should values of the older form. This
-module must not know the prefix of a value.
+The plugin's key can be rotated, so once its status is a minute old, the next caller asks for it again. A new
+key ID leads to a new seed. Values with other key IDs, or of the older form, are reported as stale, which means
+that they should be rewritten.
 
 Source: apiserver's `storage/value/encrypt/envelope/kmsv2` and `encryptionconfig`. Unlike there, no seed is made
-before the first write, so reading needs no Encrypt call.
+before the first write, so reading needs no Encrypt call. The prefix `k8s:enc:kms:v2:NAME:` is left to `chain`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ import logging
 import os
 import re
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -52,9 +53,9 @@ MOST_KEPT = 1000
 # But only briefly, because plugins report an outage of their backend in the same way as a deleted key.
 REFUSED_SECONDS = 10.0
 
-_MAX_KEY_ID = 1024
-_MAX_SOURCE = 1024
-_MAX_ANNOTATIONS = 32 * 1024
+_MAX_KEY_ID_BYTES = 1024
+_MAX_WRAPPED_KEY_BYTES = 1024
+_MAX_ANNOTATIONS_BYTES = 32 * 1024
 _MAX_DOMAIN = 253
 _LABEL = "[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?"
 _DOMAIN = re.compile(rf"{_LABEL}(?:\.{_LABEL})+\.?")
@@ -84,9 +85,20 @@ class _SingleFlight:
         self._finished_calls = 0
         self._last_failure = ""
 
-    def ask(self, cached: Callable[[], _Answer | None], call: Callable[[], _Answer]) -> _Answer:
+    @contextmanager
+    def try_lock(self) -> Iterator[bool]:
+        """Hold the lock if it is free, without waiting. Yield whether it is held."""
+        is_held = self.lock.acquire(blocking=False)
+        try:
+            yield is_held
+        finally:
+            if is_held:
+                self.lock.release()
+
+    def ask(self, *, cached: Callable[[], _Answer | None], call: Callable[[], _Answer]) -> _Answer:
         """Take the lock, and return the result of `cached`, or of `call` if that is None.
 
+        `cached` is asked under the lock, because the thread before may have fetched the answer already.
         Raises the errors of `call`, and KmsUnavailable if another thread's call failed so during the wait.
         """
         calls_before_wait = self._finished_calls
@@ -112,10 +124,8 @@ class _SingleFlight:
 class KmsV2:
     """One KMS v2 provider. It is thread-safe, and its methods may block on calls to the plugin.
 
-    It begins without a status (`_key_id` is ""). With a status it can read, and from the first write on it also
-    has a `_seed`. `_refresh_status` sets both, and two deadlines: `_status_due_at`, when to ask again, and
-    `_seed_until`, when the seed may no longer encrypt. `_unhealthy` is the plugin's last fault, so that it is
-    not logged again. Every change is made under the lock of `_plugin_calls`.
+    Its state changes only under the lock of `_plugin_calls`, but is read without it, so that a slow plugin
+    does not delay threads that need nothing from it.
     """
 
     def __init__(self, plugin: KmsPluginClient, clock: Clock) -> None:
@@ -125,11 +135,13 @@ class KmsV2:
         # By `_cache_key`: the expiry time, and the refusal or the cipher's `decrypt` method. The cipher
         # itself is left out, so that a cached key cannot encrypt.
         self._keys: dict[bytes, tuple[float, Decrypt | KmsRefused]] = {}
-        self._status_due_at = 0.0
+        # The plugin's key ID, or "" before the first status, and when to ask for the status again.
         self._key_id = ""
+        self._status_due_at = 0.0
+        # The seed, or None before the first write, and until when it may encrypt.
         self._seed: _Seed | None = None
-        self._seed_until = 0.0
-        self._unhealthy = ""
+        self._seed_expires_at = 0.0
+        self._last_health_fault = ""
 
     def encrypt(self, plaintext: bytes, key: bytes) -> bytes:
         """Return the body of the value to store at the etcd key `key`. Raises KmsUnavailable."""
@@ -166,14 +178,14 @@ class KmsV2:
             until, outcome = self._keys.get(digest, (0.0, None))
             return outcome if self._clock.monotonic() < until else None
 
-        def ask() -> Decrypt | KmsRefused:
+        def from_plugin() -> Decrypt | KmsRefused:
             try:
                 return self._cache(digest, self._unwrap(stored), KEPT_SECONDS)
             except KmsRefused as error:
                 # Without its traceback, which would keep alive whatever the caller holds.
                 return self._cache(digest, copy.copy(error), REFUSED_SECONDS)
 
-        outcome = from_cache() or self._plugin_calls.ask(from_cache, ask)
+        outcome = from_cache() or self._plugin_calls.ask(cached=from_cache, call=from_plugin)
         if isinstance(outcome, KmsRefused):
             # Raise a copy, because the caller may change the error's message.
             raise copy.copy(outcome)
@@ -205,67 +217,69 @@ class KmsV2:
     def _current_key_id(self) -> str:
         """Return the key ID of values that are not stale. Refresh the plugin's status first if it is due."""
         if not self._key_id:
-            # Wait for a first status. The lambda gives True if another thread has fetched it meanwhile, and
-            # the plugin is then not asked again.
-            self._plugin_calls.ask(
-                lambda: None if self._is_status_due() else True, self._refresh_status
-            )
-        # A key ID is known, so only one thread refreshes it. The others do not wait, and use the old one.
-        elif self._is_status_due() and self._plugin_calls.lock.acquire(blocking=False):
+            # Nothing can be answered without a first status, so wait for it.
+            self._plugin_calls.ask(cached=self._recent_key_id, call=self._refresh_status)
+        elif self._is_status_due():
+            self._refresh_unless_busy()
+        seed = self._seed
+        return seed.wrapped.key_id if seed else self._key_id
+
+    def _refresh_unless_busy(self) -> None:
+        """Refresh the status, unless another thread is calling the plugin. The old key ID serves meanwhile."""
+        with self._plugin_calls.try_lock() as is_held:
             try:
-                if self._is_status_due():
+                if is_held and self._is_status_due():
                     self._refresh_status()
             except KmsUnavailable as error:
                 _log.warning("kms status is not known: %s", error)
-            finally:
-                self._plugin_calls.lock.release()
-        seed = self._seed
-        return seed.wrapped.key_id if seed else self._key_id
+
+    def _recent_key_id(self) -> str | None:
+        return None if self._is_status_due() else self._key_id
 
     def _is_status_due(self) -> bool:
         return not self._key_id or self._clock.monotonic() >= self._status_due_at
 
     def _seed_for_writing(self) -> _Seed:
         """Return a seed that may encrypt now. Ask the plugin if there is none, or if it has expired."""
+        # This refreshes the status if that is due, which renews or replaces the seed.
         self._current_key_id()
         return self._usable_seed() or self._plugin_calls.ask(
-            self._usable_seed, self._refresh_with_seed
+            cached=self._usable_seed, call=self._refresh_with_seed
         )
 
     def _usable_seed(self) -> _Seed | None:
-        return self._seed if self._clock.monotonic() < self._seed_until else None
+        return self._seed if self._clock.monotonic() < self._seed_expires_at else None
 
     def _refresh_with_seed(self) -> _Seed:
         self._refresh_status(writing=True)
         assert self._seed is not None
         return self._seed
 
-    def _refresh_status(self, *, writing: bool = False) -> bool:
-        """Ask the plugin for its key ID, and make a new seed if needed. The lock must be held.
+    def _refresh_status(self, *, writing: bool = False) -> str:
+        """Ask the plugin for its key ID, make a new seed if needed, and return the ID. The lock must be held.
 
         A seed is made if the key has changed since the last seed, or if there is none and `writing` is set.
-        Always returns True, as the answer for `_SingleFlight.ask`.
         """
         now = self._clock.monotonic()
-        # This short interval remains if any step below fails.
+        # Schedule a quick retry first, so that it stands if anything below raises.
         self._status_due_at = now + RETRY_SECONDS
         status = self.plugin.status()
         if fault := _fault_of_key_id(status.key_id):
             raise self._protocol_error(f"has a status in which {fault}")
         self._record_health(status)
         if self._seed is None:
-            # Reads need only the key ID, so record it even if no seed can be made.
+            # Reads need only the key ID, so record it first, in case no seed can be made.
             self._record_key_id(status.key_id)
-        # Replace the seed before the key ID. If the new key cannot wrap a seed, values are still written with
-        # the old one, and must not count as stale.
-        if self._seed is None:
-            self._seed = self._new_seed(status.key_id) if writing else None
+            if writing:
+                self._seed = self._new_seed(status.key_id)
         elif self._seed.wrapped.key_id != status.key_id:
+            # The key was rotated. If the new key cannot wrap a seed, this raises before the new ID is recorded.
+            # Values are then still written with the old seed until it expires, and must not count as stale.
             self._seed = self._new_seed(status.key_id)
-        self._seed_until = now + SEED_SECONDS
+        self._seed_expires_at = now + SEED_SECONDS
         self._record_key_id(status.key_id)
         self._status_due_at = now + POLL_SECONDS
-        return True
+        return status.key_id
 
     def _record_key_id(self, key_id: str) -> None:
         if self._key_id != key_id:
@@ -291,9 +305,9 @@ class KmsV2:
         unhealthy = "" if status.healthz == "ok" else "is not healthy"
         if status.version not in ("v2", "v2beta1"):
             unhealthy = "does not call its version v2"
-        if unhealthy and unhealthy != self._unhealthy:
+        if unhealthy and unhealthy != self._last_health_fault:
             _log.warning("kms plugin %s", unhealthy, extra={"provider": self.plugin.name})
-        self._unhealthy = unhealthy
+        self._last_health_fault = unhealthy
 
     def _protocol_error(self, what: str) -> KmsUnavailable:
         return KmsUnavailable(f"the KMS plugin {self.plugin.name!a} {what}")
@@ -303,21 +317,21 @@ def _fault_of_wrapped(wrapped: WrappedKey) -> str:
     """Return which limit of KMS v2 a wrapped key breaks, or "" if it is valid."""
     if fault := _fault_of_key_id(wrapped.key_id):
         return fault
-    if not 1 <= len(wrapped.ciphertext) <= _MAX_SOURCE:
-        return f"the encrypted data key is not 1 to {_MAX_SOURCE} bytes long"
+    if not 1 <= len(wrapped.ciphertext) <= _MAX_WRAPPED_KEY_BYTES:
+        return f"the encrypted data key is not 1 to {_MAX_WRAPPED_KEY_BYTES} bytes long"
     size = 0
     for name, value in wrapped.annotations.items():
         size += len(name.encode()) + len(value)
         if len(name.rstrip(".")) > _MAX_DOMAIN or not _DOMAIN.fullmatch(name):
             return "the name of an annotation is not a domain"
-    if size > _MAX_ANNOTATIONS:
-        return f"the annotations are longer than {_MAX_ANNOTATIONS} bytes"
+    if size > _MAX_ANNOTATIONS_BYTES:
+        return f"the annotations are longer than {_MAX_ANNOTATIONS_BYTES} bytes"
     return ""
 
 
 def _fault_of_key_id(key_id: str) -> str:
-    if not 1 <= len(key_id.encode()) <= _MAX_KEY_ID:
-        return f"the key id is not 1 to {_MAX_KEY_ID} bytes long"
+    if not 1 <= len(key_id.encode()) <= _MAX_KEY_ID_BYTES:
+        return f"the key id is not 1 to {_MAX_KEY_ID_BYTES} bytes long"
     return ""
 
 

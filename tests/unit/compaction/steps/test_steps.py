@@ -25,7 +25,7 @@ HISTORY = HistoryToCompact(30_000, 30_000)
 
 
 def next_step(usage, free, backlog, beside=None):
-    return allowed_compaction(_steps._room(usage, free, beside), backlog).revisions
+    return allowed_compaction(_steps._space_for_step(usage, free, beside), backlog).revisions
 
 
 def holding(values, old=0):
