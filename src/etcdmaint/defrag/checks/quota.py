@@ -229,8 +229,10 @@ def _objection_to_transfer(
     # dbSizeInUse peaks just before each compaction. The file has held the last peaks, so its size caps them.
     bytes_to_peak = min(transfer.bytes_until_next_compaction, inputs.sizes.reclaimable)
     peak_in_use = inputs.sizes.db_size_in_use + int(bytes_to_peak)
-    if quota and not leases.fit(peak_in_use, quota):
-        return _TransferObjection(leases.describe_cost(peak_in_use, quota), float(leases.delay))
+    if quota and not leases.growth_fits(peak_in_use, quota):
+        return _TransferObjection(
+            leases.describe_cost(peak_in_use, quota), float(leases.expiry_delay)
+        )
     # A policy repeats its runs. If each moved leadership before the keys that the last transfer has prolonged
     # are gone, those would never expire.
     if (
@@ -272,7 +274,7 @@ def _skipping_fills_sooner(
         return inputs.nospace_armed
     gained_bytes = inputs.sizes.reclaimable
     piled_up_bytes = leases.growth
-    expiry_delay_seconds = leases.delay
+    expiry_delay_seconds = leases.expiry_delay
 
     # A file this close to its quota can be filled at any time, by the pages that a compaction copies.
     usage = QuotaUsage(in_use=in_use, quota=quota, bytes_below_quota=quota - file_size)

@@ -1,7 +1,9 @@
-"""Reads a bounded sample of a cluster's leases, and reads it again to see which are kept alive.
+"""Reads a sample of a cluster's leases, and reads it again to see which ones clients keep alive.
 
-`leases.py` estimates from the sample what a change of leader costs. Only the leader knows when a lease
-ends, and it lists its leases in that order. A sample has up to about 120 leases and 200 values.
+A new leader restarts the TTL of every lease, so expiring keys stay longer and the data grows. `leases.py`
+estimates by how much, before we move the leader. Reading a lease takes one request, and each of its keys
+another, so this file reads only up to about 120 leases and 200 values. It asks the leader, because only the
+leader knows when a lease ends, and lists the leases in that order.
 """
 
 from __future__ import annotations
@@ -25,60 +27,62 @@ from etcdmaint.task_group import TaskGroup
 
 TRANSFER_KEY: Final = b"etcdmaint.io/transfer"
 """Exists from a transfer of leadership until the keys that it has prolonged have expired."""
-# A release up to 0.12.0 that runs beside this one writes the second key.
+# The keys of etcdmaint's own leases. A release up to 0.12.0 that runs beside this one writes the second.
 _OWN_KEYS = [LOCK_KEY], [b"etcdmaint.io/raft-log"]
 
-# How `strata` divides the leases: into equal parts, with single leases at both ends and more at the front.
-_EVEN_PARTS = 24
-_AT_EACH_END = 6
-_FIRST_TO_END = 48
-# Limits for reading the leases' values: about so many in all, so many for one lease, and its bytes.
-_VALUES = 160
-_VALUES_PER_LEASE = 32
-_BYTES_PER_LEASE = 128 << 10
-_AT_ONCE: Final = 4
-# etcd rounds the time that is left down to seconds.
-_ROUNDING: Final = 1.5
+# How `strata` divides the list of leases.
+_EQUAL_RANGES = 24
+_SINGLES_AT_EACH_END = 6
+_SINGLES_AT_FRONT = 48
+# Limits for reading the leases' values.
+_VALUES_PER_SAMPLE = 160
+_MAX_VALUES_PER_LEASE = 32
+_MAX_BYTES_PER_LEASE = 128 << 10
+_CONCURRENT_READS: Final = 4
+# etcd rounds the time that is left down to seconds, so a smaller move of a lease's end proves no renewal.
+_ROUNDING_SECONDS: Final = 1.5
 
 
 def strata(count: int) -> list[range]:
     """Divide the positions 0 to `count` - 1 into ranges. One lease is read from each, and represents it.
 
-    The ranges are small at both ends, so that a few short or long leases are found among many others.
-    Short leases lie between the long ones that are about to end, so more are read at that end.
+    Equal ranges alone would miss a few short or long leases among many others. Those are at the two ends of
+    the list, so the ranges get smaller there. At the front, short leases are mixed with long ones that are
+    about to end, so more leases are read singly there.
     """
-    edges = {count * part // _EVEN_PARTS for part in range(_EVEN_PARTS + 1)}
-    edges |= set(range(min(count, _FIRST_TO_END)))
-    edge = 1
-    while edge <= min(count, max(_AT_EACH_END, 2 * count // _EVEN_PARTS)):
-        edges |= {edge, count - edge}
-        edge += 1 if edge < _AT_EACH_END else edge // 2
+    edges = {count * part // _EQUAL_RANGES for part in range(_EQUAL_RANGES + 1)}
+    edges |= set(range(min(count, _SINGLES_AT_FRONT)))
+    # Add edges at 1, 2, 3, 4, 5, 6, 9, 13, 19, ... from both ends, across two of the equal ranges.
+    max_distance = min(count, max(_SINGLES_AT_EACH_END, 2 * count // _EQUAL_RANGES))
+    distance = 1
+    while distance <= max_distance:
+        edges |= {distance, count - distance}
+        distance += 1 if distance < _SINGLES_AT_EACH_END else distance // 2
     return [range(first, end) for first, end in pairwise(sorted(edges))]
 
 
 @dataclass(slots=True)
 class _SampledLease:
-    """A lease, and the latest time by our clock at which it was to end."""
+    """A lease, and when it would end without a renewal, by our monotonic clock."""
 
     lease: Lease
     end: float
 
 
 class LeaseSampler:
-    """Samples one cluster. Each method takes at most `timeout` seconds, and raises EtcdError.
+    """Samples the leases of one cluster. Each method takes at most `timeout` seconds, and raises EtcdError.
 
-    Call `sample` first, and `check_renewals` any number of times afterwards. `_sampled` has the leases that
-    were read, by ID. `_renewed` has those that were seen to be renewed, with the seconds by which their end has
-    moved, and is kept across samples. `_moved_at` is when we last moved the leader, if that is known.
+    Call `sample` first, and `check_renewals` any number of times afterwards.
     """
 
     def __init__(self, clock: Clock, timeout: float) -> None:
         self._clock = clock
         self._timeout = timeout
         self._sampled: dict[int, _SampledLease] = {}
-        self._renewed: dict[int, float] = {}
+        # For each lease that was seen to be renewed, its age at that moment. It is kept across samples.
+        self._renewal_ages: dict[int, float] = {}
         self._cluster_facts = LeaseSample()
-        self._moved_at: float | None = None
+        self._leader_moved_at: float | None = None
         self._sampled_at = 0.0
 
     async def sample(
@@ -90,75 +94,78 @@ class LeaseSampler:
     ) -> LeaseSample:
         """Take a new sample, without our `own` leases. `prefix` is where Kubernetes has its keys."""
         self._sampled = {}
-        self._moved_at = None
-        root = prefix.rstrip("/").encode()
-        kubernetes_prefixes = (
-            root + b"/events/",
-            root + b"/masterleases/",
-            root + b"/peerserverleases/",
-        )
+        self._leader_moved_at = None
         deadline = self._clock.monotonic() + self._timeout
         ids = [each for each in await leader.lease_ids(timeout=self._timeout) if each not in own]
         # The middle lease of each range is read. Its weight is the number of leases that it represents.
         weights = {ids[part[len(part) // 2]]: len(part) for part in strata(len(ids))}
-        values_per_lease = min(_VALUES_PER_LEASE, math.ceil(_VALUES / max(1, len(weights))))
+        values_per_lease = min(
+            _MAX_VALUES_PER_LEASE, math.ceil(_VALUES_PER_SAMPLE / max(1, len(weights)))
+        )
         if ids:
             # Also read the lease of TRANSFER_KEY, whose age shows when we last moved the leader.
-            marks = await leader.range(TRANSFER_KEY, serializable=True, timeout=self._timeout)
-            weights |= {each.lease: 1 for each in marks.kvs}
+            transfer_key = await leader.range(
+                TRANSFER_KEY, serializable=True, timeout=self._timeout
+            )
+            weights |= {each.lease: 1 for each in transfer_key.kvs}
 
         async def read(lease_id: int) -> None:
-            unlisted = False
-            try:
-                ttl, seconds_left, keys = await leader.lease_time_to_live(
-                    lease_id, keys=True, timeout=self._timeout, bounded=True
-                )
-            except MessageTooLarge:
-                unlisted = True
-                ttl, seconds_left, keys = await leader.lease_time_to_live(
-                    lease_id, timeout=self._timeout
-                )
-            end = self._clock.monotonic() + seconds_left
-            if keys == [TRANSFER_KEY]:
-                self._moved_at = end - ttl
-            # A TTL of 0 means that the lease has gone.
-            # `has_too_many_keys`: it has too many keys for one answer.
-            elif ttl and unlisted:
-                self._sampled[lease_id] = _SampledLease(
-                    Lease(ttl=ttl, age=0, has_too_many_keys=True), end
-                )
-            elif ttl and keys not in _OWN_KEYS:
-                count = len(keys)
-                # Read at most `values_per_lease` of its keys, evenly spaced.
-                keys = keys[:: math.ceil(len(keys) / values_per_lease) or 1]
-                leased_keys = await self._read_keys(leader, keys)
-                # For example, a lease with 100 keys of 2 kB on average that represents 5 leases counts as 1 MB.
-                size = (
-                    weights[lease_id]
-                    * count
-                    * sum(key.size for key in leased_keys)
-                    / max(1, len(leased_keys))
-                )
-                of_kubernetes = all(key.startswith(kubernetes_prefixes) for key in keys)
-                lease = Lease(
-                    ttl=ttl, age=0, size=size, is_kubernetes=of_kubernetes, keys=leased_keys
-                )
-                self._sampled[lease_id] = _SampledLease(lease, end)
+            await self._read_lease(
+                leader,
+                lease_id,
+                weight=weights[lease_id],
+                max_values=values_per_lease,
+                prefix=prefix,
+            )
 
         await _for_each(weights, read, deadline - self._clock.monotonic())
         if status := observation.status(observation.leader):
             self._size_unlisted(status.db_size_in_use)
-        scrapes = [observation.metrics.get(each.id) for each in observation.voters]
-        checkpoints = all(each and each.lease_checkpoints for each in scrapes)
+        voter_metrics = [observation.metrics.get(each.id) for each in observation.voters]
+        # NO, unlike UNKNOWN, means that /metrics would show a snapshot download, and show none now.
+        leader_backup = backup_state(observation.metrics.get(observation.leader))
         self._cluster_facts = LeaseSample(
             count=len(ids),
-            checkpoints=checkpoints,
+            checkpoints=all(each and each.lease_checkpoints for each in voter_metrics),
             interrupted=bool(observation.alarms),
-            metrics_show_snapshots=backup_state(observation.metrics.get(observation.leader))
-            is BackupState.NO,
+            metrics_show_snapshots=leader_backup is BackupState.NO,
         )
         self._sampled_at = self._clock.monotonic()
         return self._build_sample()
+
+    async def _read_lease(
+        self, leader: MemberClient, lease_id: int, *, weight: int, max_values: int, prefix: str
+    ) -> None:
+        """Add one lease to the sample, where it represents `weight` leases. Skips ours and expired ones."""
+        has_too_many_keys = False
+        try:
+            ttl, seconds_left, names = await leader.lease_time_to_live(
+                lease_id, keys=True, timeout=self._timeout, bounded=True
+            )
+        except MessageTooLarge:
+            has_too_many_keys = True
+            ttl, seconds_left, names = await leader.lease_time_to_live(
+                lease_id, timeout=self._timeout
+            )
+        end = self._clock.monotonic() + seconds_left
+        if names == [TRANSFER_KEY]:
+            self._leader_moved_at = end - ttl
+            return
+        if not ttl:  # The lease has gone since it was listed.
+            return
+        # `_build_sample` fills in the ages, and `_size_unlisted` the size of a lease with too many keys.
+        if has_too_many_keys:
+            lease = Lease(ttl=ttl, age=0, has_too_many_keys=True)
+            self._sampled[lease_id] = _SampledLease(lease, end)
+        elif names not in _OWN_KEYS:
+            stride = max(1, math.ceil(len(names) / max_values))
+            chosen_names = names[::stride]
+            keys = await self._read_keys(leader, chosen_names)
+            # For example, a lease with 100 keys of 2 kB on average that represents 5 leases counts as 1 MB.
+            size = weight * len(names) * sum(key.size for key in keys) / max(1, len(keys))
+            is_kubernetes = _are_api_server_keys(chosen_names, prefix)
+            lease = Lease(ttl=ttl, age=0, size=size, is_kubernetes=is_kubernetes, keys=keys)
+            self._sampled[lease_id] = _SampledLease(lease, end)
 
     async def check_renewals(self, leader: MemberClient) -> LeaseSample:
         """Read the sampled leases again, and return the sample with the renewals seen so far.
@@ -169,16 +176,14 @@ class LeaseSampler:
         async def read(lease_id: int) -> None:
             asked_at = self._clock.monotonic()
             ttl, seconds_left, _ = await leader.lease_time_to_live(lease_id, timeout=self._timeout)
-            if (
-                ttl
-                and (extended_by := asked_at + seconds_left - self._sampled[lease_id].end)
-                > _ROUNDING
-            ):
-                self._renewed[lease_id] = extended_by
+            # A renewal restarts the TTL, so it moves the end by the age that the lease had then.
+            age_at_renewal = asked_at + seconds_left - self._sampled[lease_id].end
+            if ttl and age_at_renewal > _ROUNDING_SECONDS:
+                self._renewal_ages[lease_id] = age_at_renewal
 
         # kube-apiserver never renews a lease, so its own need no second read.
-        unknown = (i for i, each in self._sampled.items() if not each.lease.is_kubernetes)
-        await _for_each([i for i in unknown if i not in self._renewed], read, self._timeout)
+        renewable = (i for i, each in self._sampled.items() if not each.lease.is_kubernetes)
+        await _for_each([i for i in renewable if i not in self._renewal_ages], read, self._timeout)
         return self._build_sample()
 
     def _build_sample(self) -> LeaseSample:
@@ -188,11 +193,11 @@ class LeaseSampler:
             replace(
                 each.lease,
                 age=max(0.0, each.lease.ttl - (each.end - sampled_at)),
-                age_at_renewal=self._renewed.get(lease_id),
+                age_at_renewal=self._renewal_ages.get(lease_id),
             )
             for lease_id, each in self._sampled.items()
         )
-        moved_ago = None if self._moved_at is None else sampled_at - self._moved_at
+        moved_ago = None if self._leader_moved_at is None else sampled_at - self._leader_moved_at
         return replace(self._cluster_facts, sample=tuple(sample), seconds_since_transfer=moved_ago)
 
     def _size_unlisted(self, in_use: int) -> None:
@@ -210,9 +215,16 @@ class LeaseSampler:
                 # The mean of 1,000 such values, since several share a page.
                 size = PagePacker.bytes_of(len(each.key) + len(each.value), 1000) / 1000
                 keys.append(LeasedKey(each.create_revision, each.mod_revision, size))
-            if sum(key.size for key in keys) > _BYTES_PER_LEASE:
+            if sum(key.size for key in keys) > _MAX_BYTES_PER_LEASE:
                 break
         return tuple(keys)
+
+
+def _are_api_server_keys(names: list[bytes], prefix: str) -> bool:
+    """Return whether all the keys are of the kinds that kube-apiserver attaches to leases."""
+    root = prefix.rstrip("/").encode()
+    kinds = (root + b"/events/", root + b"/masterleases/", root + b"/peerserverleases/")
+    return all(name.startswith(kinds) for name in names)
 
 
 async def _for_each(
@@ -227,7 +239,7 @@ async def _for_each(
 
     try:
         async with asyncio.timeout(seconds), TaskGroup() as group:
-            for _ in range(_AT_ONCE):
+            for _ in range(_CONCURRENT_READS):
                 group.create_task(work())
     except TimeoutError:
         raise RPCTimeout("reading a sample of the leases takes too long") from None

@@ -1,11 +1,16 @@
-"""Estimates from a sample of the leases what a transfer of leadership costs. Pure.
+"""Estimates from a sample of the leases what it costs to move etcd's leadership. Does no I/O.
 
-A new leader gives every lease its whole TTL again (etcd's lessor.Promote): it *prolongs* them. Keys that are
-meant to expire, such as Events, then stay for another TTL while new ones come, so the data grows. A leader
-that stays and is blocked by its defragmentation answers no renewal instead, so short leases that clients keep
-alive are lost. A run weighs the two before it defragments the leader.
+Before the leader is defragmented, we either move the leadership away or leave it. Both have a cost:
 
-A *flow* is a steady arrival of new keys with one TTL. Times are seconds, and sizes are bytes of the file.
+- A new leader prolongs every lease to its whole TTL again (etcd's lessor.Promote). Keys that are meant to
+  expire, such as Events, then stay for up to another TTL while new ones come, so the data grows. With 10 kB of
+  new Events a second and a TTL of an hour, that is 36 MB. `LeaseSample.growth` estimates it.
+- A leader that stays answers no renewal while it is defragmented, so clients can lose short leases.
+  `LeaseSample.all_outlast_block` checks that.
+
+For the growth, we group the leases by TTL, leave out those that clients keep alive (`_expiring_by_ttl`), and
+infer from the ages of the others how fast new keys arrive (`_arrival_rate`).
+Times are in seconds, and sizes in bytes of the database file.
 """
 
 from __future__ import annotations
@@ -14,7 +19,7 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdmaint.health.room.fit import QuotaUsage, headroom
 from etcdmaint.quantities import format_size, rough_duration
@@ -22,24 +27,25 @@ from etcdmaint.quantities import format_size, rough_duration
 CHECKPOINT_INTERVAL: Final = 300
 """How often etcd stores the time that its leases have left, if lease checkpoints are on."""
 
-# A lease that is this short ends before any schedule repeats a run.
-_SHORT: Final = 30
+# A lease that is this short ends before any schedule repeats a defragmentation.
+_SHORT_TTL: Final = 30
 # An application's lease is not meant to end if it is longer than a week, and a minute for its reuse.
-_LASTING: Final = 7 * 86400 + 60
+_PERMANENT_TTL: Final = 7 * 86400 + 60
 # A TTL must be this many times the expected block to be safe.
 # A client may have used half of its TTL, and a defragmentation may take five times as long as expected.
-_FAR: Final = 10
+_SAFE_TTL_PER_BLOCK: Final = 10
 # A defragmentation blocks until a snapshot has been read, which may take so long.
-_SNAPSHOT: Final = 60
+_SNAPSHOT_SECONDS: Final = 60
 # etcd reports whole seconds, and a new leader spreads the ends of its leases to 750 a second.
-_ROUNDING = 3
+_ROUNDING_SECONDS = 3
 _ENDS_PER_SECOND = 750
-# The part of a TTL over which the rate of new keys is taken: at least, and at most. A flow that is younger
-# than the first has brought less than the tenth of the quota that `fit` keeps free, or fills etcd anyway.
-_SHORTEST_SPAN = 0.1
-_LONGEST_SPAN = 0.25
-# Fewer young leases than this in the sample are no flow.
-_FEWEST_OF_A_FLOW: Final = 3
+# The recent rate of new keys is measured over a window between these shares of their TTL. Keys that have come
+# for a shorter time have either taken less than the tenth of the quota that `growth_fits` keeps free, or
+# come so fast that they fill etcd anyway.
+_MIN_WINDOW_SHARE = 0.1
+_MAX_WINDOW_SHARE = 0.25
+# Fewer young leases than this in the sample do not show a steady arrival of keys.
+_MIN_YOUNG_LEASES: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,28 +75,27 @@ class Lease:
     """Whether it has too many keys to list. Its size is then the most that they can take."""
 
     def created_before(self, revision: int) -> float:
-        """Return the part of `size` whose keys are older than this revision."""
+        """Return the part of `size` whose keys were created before this revision."""
         older = sum(key.size for key in self.keys if key.created < revision)
-        # Without older keys it is 0, which also avoids dividing by an empty sum.
-        return older and self.size * (older / sum(key.size for key in self.keys))
+        if not older:
+            return 0
+        return self.size * (older / sum(key.size for key in self.keys))
 
 
 @dataclass(frozen=True)
 class LeaseSample:
-    """A `sample` of a cluster's `count` leases, with the estimates that follow from it.
-
-    `checkpoints`: every voter has lease checkpoints on. `seconds_since_transfer` is the seconds since our last
-    transfer, while the keys that it prolonged may remain; else None.
-    """
+    """A `sample` of a cluster's `count` leases, with the estimates that follow from it."""
 
     sample: tuple[Lease, ...] = ()
     count: int = 0
     checkpoints: bool = False
+    """Whether every voter has lease checkpoints on."""
     seconds_since_transfer: float | None = None
+    """How long ago we moved the leader, while the keys that this prolonged may remain; else None."""
     max_bytes_per_second: float = math.inf
-    """The most bytes a second that can be coming now, where the writes were watched."""
+    """An upper bound for the present rate of writes, if the caller has watched them."""
     interrupted: bool = False
-    """Whether NOSPACE has stopped the flow of keys, which goes on afterwards."""
+    """Whether NOSPACE has stopped the arrival of keys, which will resume afterwards."""
     metrics_show_snapshots: bool = True
     """Whether the leader's /metrics would show a client that reads a snapshot."""
 
@@ -102,138 +107,159 @@ class LeaseSample:
         return groups
 
     @cached_property
-    def _expiring(self) -> dict[int, list[Lease]]:
+    def _expiring_by_ttl(self) -> dict[int, list[Lease]]:
         """The leases with keys that no client is known to keep alive, by their TTL."""
         expiring = {}
         for ttl, group in self._by_ttl.items():
             not_renewed = [each for each in group if each.size and each.age_at_renewal is None]
-            renewal_age = max((each.age_at_renewal or -math.inf) for each in group)
-            # Where some were renewed and none is overdue, the others have not had their renewal yet. One
-            # is overdue if it is older than any was at its renewal. kube-apiserver's are never renewed.
-            if any(
-                each.is_kubernetes or each.age > renewal_age + _ROUNDING for each in not_renewed
-            ):
+            # Leases with one TTL are taken to be treated alike. If some were renewed, younger ones may just
+            # not be due yet. So the group expires only if a lease has outlived every renewal that was seen.
+            latest_renewal = max((each.age_at_renewal or -math.inf) for each in group)
+            is_overdue = any(each.age > latest_renewal + _ROUNDING_SECONDS for each in not_renewed)
+            if is_overdue or any(each.is_kubernetes for each in not_renewed):
                 expiring[ttl] = not_renewed
         return expiring
 
-    def _delay(self, ttl: int) -> int:
+    def _expiry_delay(self, ttl: int) -> int:
         """Return by how long a transfer can delay the end of a lease with this TTL."""
         return min(ttl, CHECKPOINT_INTERVAL) if self.checkpoints else ttl
 
     @cached_property
-    def _rates(self) -> dict[int, float]:
+    def _arrival_rates(self) -> dict[int, float]:
         """The bytes a second of new expiring keys, by their TTL."""
-        return {ttl: self._rate(ttl, group) for ttl, group in self._expiring.items()}
+        return {ttl: self._arrival_rate(ttl, group) for ttl, group in self._expiring_by_ttl.items()}
 
-    def _rate(self, ttl: int, group: list[Lease]) -> float:
-        """Return the bytes a second of new keys with this TTL: the recent rate, or the mean of a TTL if higher.
+    def _arrival_rate(self, ttl: int, group: list[Lease]) -> float:
+        """Return the bytes a second of new keys with this TTL.
 
-        An older key on a young lease counts for neither. Its writer keeps it from expiring, as kube-apiserver
-        moves a repeated Event to its newest lease.
+        If keys arrive steadily, those that exist now came within one TTL, which gives the mean rate. That is
+        too low for a writer that has begun lately, so the recent rate counts if it is higher. For example,
+        with a TTL of an hour, 9 MB that all came in the last 15 minutes are a mean of 2.5 kB/s, but a recent
+        rate of 10 kB/s.
+
+        An old key that was rewritten onto a young lease counts for neither rate, because it would not have
+        expired anyway. kube-apiserver does that with a repeated Event.
         """
-        # NOSPACE has stopped new leases, so the age of the youngest is the length of the pause.
+        # While NOSPACE stops new leases, all grow older. So the window begins at the age of the youngest.
         pause = min(each.age for each in group) if self.interrupted else 0
-        # After a change of leader, all earlier leases have about the age of the oldest.
-        # Only lower ages show when a lease was granted.
-        reliable_age = max(each.age for each in self._by_ttl[ttl]) - self._spread - pause
-        span = min(_LONGEST_SPAN * ttl, reliable_age)
-        new, repeated = _new_and_repeated(group, pause + span)
-        recent_rate = new / max(span, _SHORTEST_SPAN * ttl)
-        if 0 < (half := reliable_age / 2) < span:
-            # A flow goes on in the later half. A batch does not, nor do the Events of a restart.
-            recent_rate = min(recent_rate, _new_and_repeated(group, pause + half)[0] / half)
-        return max(
-            min(recent_rate, self.max_bytes_per_second),
-            (sum(each.size for each in group) - repeated) / ttl,
-        )
+        # A change of leader resets the age of all leases, so the oldest may only seem to have come together.
+        # The window must end before them.
+        longest_window = max(each.age for each in self._by_ttl[ttl]) - self._age_tolerance - pause
+        window = min(_MAX_WINDOW_SHARE * ttl, longest_window)
+        in_window = _bytes_on_young_leases(group, max_age=pause + window)
+        recent_rate = in_window.new / max(window, _MIN_WINDOW_SHARE * ttl)
+        later_half = longest_window / 2
+        if 0 < later_half < window:
+            # A burst that is over, such as the Events of a restart, adds nothing in the later half.
+            in_later_half = _bytes_on_young_leases(group, max_age=pause + later_half)
+            recent_rate = min(recent_rate, in_later_half.new / later_half)
+        recent_rate = min(recent_rate, self.max_bytes_per_second)
+        mean_rate = (sum(each.size for each in group) - in_window.rewritten) / ttl
+        return max(recent_rate, mean_rate)
 
     @cached_property
-    def _awaited(self) -> list[Lease]:
-        """The leases that repeated transfers must not keep from ending."""
+    def _leases_that_must_end(self) -> list[Lease]:
+        """The leases that would never end if each scheduled defragmentation moved the leader again."""
         return [
             each
-            for ttl, group in self._expiring.items()
+            for ttl, group in self._expiring_by_ttl.items()
             for each in group
-            if ttl > _SHORT and (ttl <= _LASTING or each.is_kubernetes)
+            if ttl > _SHORT_TTL and (ttl <= _PERMANENT_TTL or each.is_kubernetes)
         ]
 
     @property
     def growth(self) -> int:
         """The bytes by which the data grows after a transfer, until the keys expire again."""
-        return round(sum(rate * self._delay(ttl) for ttl, rate in self._rates.items()))
+        return round(
+            sum(rate * self._expiry_delay(ttl) for ttl, rate in self._arrival_rates.items())
+        )
 
     @property
-    def delay(self) -> int:
-        """For how long a transfer keeps the bulk of the keys from expiring."""
-        return self._delay(max(self._rates, key=lambda ttl: self._rates[ttl] * ttl, default=0))
+    def expiry_delay(self) -> int:
+        """For how long a transfer delays the expiry of keys, at the TTL that has the most bytes."""
+        rates = self._arrival_rates
+        main_ttl = max(rates, key=lambda ttl: rates[ttl] * ttl, default=0)
+        return self._expiry_delay(main_ttl)
 
-    def fit(self, in_use: int, quota: int) -> bool:
-        """Return whether the `growth` fits into the quota: below its last tenth, or in half of what is left."""
+    def growth_fits(self, in_use: int, quota: int) -> bool:
+        """Return whether `growth` leaves a tenth of the quota free, or at least half of what is left."""
         return self.growth <= max(headroom(QuotaUsage(in_use, quota)), (quota - in_use) / 2, 0)
 
     @property
     def growth_bytes_per_second(self) -> float:
         """The bytes a second by which the data grows after a transfer."""
-        return sum(self._rates.values())
+        return sum(self._arrival_rates.values())
 
     @property
     def seconds_until_prolonged_expire(self) -> int:
         """How long after a transfer the keys that it has prolonged are gone; 0 if there are none."""
-        ttl = max((each.ttl for each in self._awaited), default=0)
-        return ttl and self._delay(ttl) + self._spread
+        ttl = max((each.ttl for each in self._leases_that_must_end), default=0)
+        return self._expiry_delay(ttl) + self._age_tolerance if ttl else 0
 
     @property
     def has_prolonged_keys(self) -> bool:
         """Whether keys are left that our last transfer has prolonged."""
+        # The transfer has reset all ages, so a lease that it has prolonged is as old as the transfer.
         return self.seconds_since_transfer is not None and any(
-            each.age >= self.seconds_since_transfer - self._spread for each in self._awaited
+            each.age >= self.seconds_since_transfer - self._age_tolerance
+            for each in self._leases_that_must_end
         )
 
     @property
-    def _spread(self) -> int:
-        """The seconds by which the ends of leases can differ that one change of leader has prolonged."""
-        return _ROUNDING + self.count // _ENDS_PER_SECOND
+    def _age_tolerance(self) -> int:
+        """By how many seconds the ages of leases can differ after one change of leader has reset them."""
+        return _ROUNDING_SECONDS + self.count // _ENDS_PER_SECOND
 
     @property
     def seconds_to_see_renewals(self) -> float:
-        """How long it can take to see that keys which count as expiring are kept alive."""
-        ttls = (ttl for ttl, group in self._expiring.items() if not _is_of_kubernetes(group))
+        """How long to watch for renewals of the leases that count as expiring: half of the longest TTL."""
+        ttls = (ttl for ttl, group in self._expiring_by_ttl.items() if not _is_of_kubernetes(group))
         return max(ttls, default=0) / 2
 
     def all_outlast_block(self, seconds: float) -> bool:
         """Return whether every lease that a client may renew safely outlasts a leader blocked for `seconds`."""
         # A snapshot that /metrics would not show can make the block longer.
-        seconds = max(seconds, 1 if self.metrics_show_snapshots else _SNAPSHOT)
+        seconds = max(seconds, 1 if self.metrics_show_snapshots else _SNAPSHOT_SECONDS)
         return all(
-            ttl >= _FAR * seconds or _is_of_kubernetes(group) for ttl, group in self._by_ttl.items()
+            ttl >= _SAFE_TTL_PER_BLOCK * seconds or _is_of_kubernetes(group)
+            for ttl, group in self._by_ttl.items()
         )
 
     def describe_cost(self, in_use: int, quota: int) -> str:
         """Say why a transfer has no room. The text begins in lower case, and has no full stop."""
         message = (
-            f"a new leader would delay the expiry of keys by up to {rough_duration(self.delay)}. If they come "
-            f"as they did in a sample of the leases, that would add about {format_size(self.growth)} to the "
+            f"a new leader would delay the expiry of keys by up to {rough_duration(self.expiry_delay)}. "
+            "If they come as they did in a sample of the leases, "
+            f"that would add about {format_size(self.growth)} to the "
             f"{format_size(in_use)} in use, with a quota of {format_size(quota)}"
         )
-        if any(each.has_too_many_keys for group in self._expiring.values() for each in group):
+        if any(
+            each.has_too_many_keys for group in self._expiring_by_ttl.values() for each in group
+        ):
             message += ". It may be far less: a lease has too many keys to list, so all data counts as expiring"
         if self.seconds_to_see_renewals:
             message += ". A lease counts as expiring unless its renewal was seen"
-        if self.delay > 2 * CHECKPOINT_INTERVAL:
+        if self.expiry_delay > 2 * CHECKPOINT_INTERVAL:
             message += ". etcd's lease checkpoints, an alpha feature, limit the delay to about five minutes"
         return message
 
 
-def _new_and_repeated(group: list[Lease], age: float) -> tuple[float, float]:
-    """Return the bytes of new keys, and of rewritten older keys, on the leases that are younger than `age`.
+class _YoungBytes(NamedTuple):
+    """The bytes on young leases: of keys that were created with them, and of older keys that were rewritten."""
 
-    The new bytes are 0 if these leases are too few to be a flow.
-    """
-    young = [each for each in group if each.age < age and not each.has_too_many_keys]
+    new: float
+    rewritten: float
+
+
+def _bytes_on_young_leases(group: list[Lease], max_age: float) -> _YoungBytes:
+    """Return the bytes on the leases younger than `max_age`. If those are very few, none count as new."""
+    young = [each for each in group if each.age < max_age and not each.has_too_many_keys]
+    # etcd stores no times. The first write to a young lease tells at which revision the window begins.
     first_revision = min((key.written for each in young for key in each.keys), default=0)
-    repeated = sum(each.created_before(first_revision) for each in young)
-    new = sum(each.size for each in young) - repeated if len(young) >= _FEWEST_OF_A_FLOW else 0
-    return new, repeated
+    rewritten = sum(each.created_before(first_revision) for each in young)
+    if len(young) < _MIN_YOUNG_LEASES:
+        return _YoungBytes(new=0, rewritten=rewritten)
+    return _YoungBytes(new=sum(each.size for each in young) - rewritten, rewritten=rewritten)
 
 
 def _is_of_kubernetes(group: list[Lease]) -> bool:

@@ -1,11 +1,11 @@
-"""Works out how much room a member's disk has, for checks, forecasts, advice, runs and protection.
+"""Works out how much space a member's volume has left, now and after further writes. Sizes are in bytes.
 
-A volume's size is *stated* by a person, or *recorded* by an earlier measurement. Its free space is then an
-estimate. A command on the member's host measures the disk itself. `hosts` says which of these counts.
-The *log* is etcd's write-ahead log (WAL), which consists of files called *segments*. All sizes are in bytes.
+etcd does not report its disk, yet a full disk stops the member. `disk_of` measures the volume if we run on the
+member's host. Otherwise it takes the volume's size from the user or from an earlier measurement, and estimates
+the free space by subtracting the database file and the write-ahead log (WAL).
 
-etcd removes old segments only after a raft snapshot, and leaves `STEADY_SEGMENTS` of them. A *steady* log
-is no longer than that, and a longer one *piles up*. `NEARLY_FULL_SHARE` is 80 %.
+The WAL consists of segment files of 64 MB. etcd always keeps the last `STEADY_SEGMENTS` of them, and removes
+older ones only after a raft snapshot. So under large writes, the WAL piles up until the next snapshot.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import STEADY_SEGMENTS, WAL_SEGMENT_BYTES
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health.room.fit import disk_need, disk_when_full, wal_size
+from etcdmaint.health.room.fit import disk_need, disk_when_full, wal_size, wal_that_fits
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.quantities import format_size
 
@@ -59,20 +59,19 @@ class Volumes(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Disk:
-    """A member's volume.
-
-    `wal` is what the log takes of it; 0 if the log is elsewhere. `measured` is False if `free` and `wal` are
-    estimates. `leftovers` has the path and size of each copy that a failed defragmentation has left.
-    `volume` is the size that the estimates rest on.
-    """
+    """A member's volume, with the database file that `status` describes."""
 
     status: MemberStatus
     metrics: MemberMetrics | None
     free: int
     wal: int
+    """What the WAL takes of this volume. A running member always has one, so 0 means that it is elsewhere."""
     measured: bool = False
+    """False if `free` and `wal` are estimates."""
     leftovers: tuple[tuple[str, int], ...] = ()
+    """The path and size of each copy that a failed defragmentation has left."""
     volume: HostCapacity | None = None
+    """The size that the estimates rest on."""
 
     @property
     def size(self) -> int:
@@ -87,21 +86,23 @@ class Disk:
     @property
     def wal_is_piling_up(self) -> bool:
         """Whether the log is known to be longer than etcd keeps it anyway, so that each write enlarges it."""
-        # etcd allocates a segment before it removes an old one.
-        if self.measured and (not self.wal or self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS + 1):
-            return bool(self.wal)
-        return bool(
-            self.metrics and self.metrics.raft_log and self.metrics.raft_log.excess_wal_bytes
-        )
+        if self.measured:
+            if not self.wal:
+                return False
+            # One more segment is normal, because etcd allocates a new one before it removes an old one.
+            if self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS + 1:
+                return True
+        raft_log = self.metrics.raft_log if self.metrics else None
+        return raft_log is not None and raft_log.excess_wal_bytes > 0
 
     def free_after(self, growth: int, writes: int) -> int:
         """Return the free bytes after the file has grown by `growth`, and `writes` more bytes were logged."""
-        wal_now, wal_then = (
-            wal_size(self.status, self.metrics, more) for more in (0, max(0, writes))
-        )
+        estimated_wal_now = wal_size(self.status, self.metrics)
+        estimated_wal_then = wal_size(self.status, self.metrics, max(0, writes))
         # After a restart, a measured log can be larger than any estimate.
-        logged = max(0, wal_then - max(wal_now, self.wal)) if self.wal else 0
-        return self.free - max(0, growth) - logged
+        wal_now = max(estimated_wal_now, self.wal)
+        wal_growth = max(0, estimated_wal_then - wal_now) if self.wal else 0
+        return self.free - max(0, growth) - wal_growth
 
     def taken_when_full(self, quota: int, writes: int) -> int:
         """Return what the member needs of `size` once so many bytes of `writes` have filled its quota."""
@@ -138,7 +139,7 @@ class Disk:
     @property
     def lacks_room_for_wal_segment(self) -> bool:
         """Whether the log is seen to have no room for another segment, without which etcd exits."""
-        # A steady log's spare segment is about to be removed, and its room then serves the next.
+        # Unless the log piles up, etcd is about to remove a surplus segment, which makes room for the next.
         has_spare = self.wal // WAL_SEGMENT_BYTES > STEADY_SEGMENTS and not self.wal_is_piling_up
         return self.measured and self.wal > 0 and self.free < WAL_SEGMENT_BYTES and not has_spare
 
@@ -161,7 +162,7 @@ class Disk:
     def free_space_text(self) -> str:
         """A phrase that gives the free space, and the size of a segment if the log has no room for one."""
         segment = f", and a new segment of its log needs {format_size(WAL_SEGMENT_BYTES)}"
-        return f"{self}{segment if self.lacks_room_for_wal_segment else ''}"
+        return f"{self}{segment}" if self.lacks_room_for_wal_segment else str(self)
 
     def __str__(self) -> str:
         free = format_size(max(self.free, 0))
@@ -179,44 +180,69 @@ def format_files(files: tuple[tuple[str, int], ...]) -> str:
 def disk_of(
     volumes: Volumes, status: MemberStatus | None, metrics: MemberMetrics | None = None
 ) -> Disk | None:
-    """Return a member's disk as it is now; None if it is unknown."""
+    """Return a member's disk as it is now, or None if nothing is known about it.
+
+    The first of these that exists decides:
+
+    1. A size from the --volume-size flag.
+    2. A measurement on this host, or the stated size if that leaves less free space.
+    3. The smaller of the stated size and a recorded one (`volume_of`).
+    """
     if status is None:
         return None
-    measure = None if _is_overridden(volumes, status.db_size) else volumes.measure_disk
-    if not (here := measure and measure(status)):
+    measured = None
+    if volumes.measure_disk and not _flag_gives_size(volumes, status.db_size):
+        measured = volumes.measure_disk(status)
+    if measured is None:
         volume = volume_of(volumes, status.header.member_id, status.db_size)
         return estimated_disk(volume, status, metrics) if volume else None
-    disk = Disk(status, metrics, here.free_bytes, here.wal_bytes, True, here.failed_defrag_copies)
-    if (size := volumes.volume_size) and status.db_size <= size < disk.size:
-        stated = estimated_disk(HostCapacity(size, SizeSource.STATED), status, metrics)
-        # The measured log can be longer than the estimate.
+    disk = Disk(
+        status,
+        metrics,
+        free=measured.free_bytes,
+        wal=measured.wal_bytes,
+        measured=True,
+        leftovers=measured.failed_defrag_copies,
+    )
+    stated_bytes = volumes.volume_size
+    if stated_bytes and status.db_size <= stated_bytes < disk.size:
+        stated = estimated_disk(HostCapacity(stated_bytes, SizeSource.STATED), status, metrics)
+        # The larger size can still have less free space, if the measured log is longer than the estimate.
         return min(disk, stated, key=lambda each: each.free)
     return disk
 
 
 def volume_of(volumes: Volumes, member_id: int, file: int = 0) -> HostCapacity | None:
-    """Return the smaller of a member's stated and recorded size, or None.
-
-    A size that is given for the whole volume must be wrong if the member's `file` is larger, and is left out.
-    A measurement stays in force then. It shows that other files had left little room, and none shows more.
-    """
-    stated = HostCapacity(volumes.volume_size, SizeSource.STATED) if volumes.volume_size else None
+    """Return the smaller of a member's stated and recorded size, or None. `file` is the member's dbSize."""
+    sizes = []
+    if volumes.volume_size:
+        sizes.append(HostCapacity(volumes.volume_size, SizeSource.STATED))
     recorded = volumes.hosts.get(member_id, Host()).volume or volumes.fallback_volume
-    return smallest_capacity(
-        size
-        for size in (stated, None if _is_overridden(volumes, file) else recorded)
-        if size and (size.bytes >= file or size.source not in (SizeSource.STATED, SizeSource.POD))
-    )
+    if recorded and not _flag_gives_size(volumes, file):
+        sizes.append(recorded)
+    return smallest_capacity(size for size in sizes if not _is_disproved(size, file))
 
 
-def _is_overridden(volumes: Volumes, file: int) -> bool:
-    """Whether a flag gives the size. One that the `file` exceeds must not hide a measurement."""
-    return "volume_size" in volumes.fields_set_by_flags and (volumes.volume_size or -1) >= file
+def _is_disproved(size: HostCapacity, db_size: int) -> bool:
+    """Return whether a size must be wrong, because the database file alone is larger.
+
+    That holds only for the size of a whole volume, as a person or a Pod gives it. A measured size leaves out
+    other programs' files. If the database has outgrown it, it is still the best sign that space is short.
+    """
+    return size.source in (SizeSource.STATED, SizeSource.POD) and size.bytes < db_size
+
+
+def _flag_gives_size(volumes: Volumes, db_size: int) -> bool:
+    """Return whether --volume-size overrides all measurements. It does not if the file alone is larger."""
+    if "volume_size" not in volumes.fields_set_by_flags or not volumes.volume_size:
+        return False
+    return volumes.volume_size >= db_size
 
 
 def estimated_disk(
     volume: HostCapacity, status: MemberStatus, metrics: MemberMetrics | None
 ) -> Disk:
-    """Return the disk of a member on a volume of this size."""
-    wal = disk_need(status.db_size, 0, volume.bytes, wal_size(status, metrics)).wal
-    return Disk(status, metrics, max(0, volume.bytes - status.db_size - wal), wal, volume=volume)
+    """Return the disk of a member on a volume of this size, if nothing but etcd uses the volume."""
+    wal = wal_that_fits(wal_size(status, metrics), file=status.db_size, volume=volume.bytes)
+    free = max(0, volume.bytes - status.db_size - wal)
+    return Disk(status, metrics, free=free, wal=wal, volume=volume)

@@ -1,20 +1,19 @@
-"""Estimates the room in the quota and on the disk that a write, a compaction or a defragmentation needs. Pure.
+"""Estimates how much space a write, a compaction, a deletion or a defragmentation needs. Does no I/O.
 
-etcd arms NOSPACE by the size of its file, which shrinks only in a defragmentation. Each change needs room
-before it frees any:
+etcd raises NOSPACE by the size of its file, and everything that frees space needs some first:
 
-- A write adds a revision, and the old one stays until it is compacted.
-- A compaction copies each page from which it deletes, with the values that stay on it. The old page is free
-  only some commits later, and not at all while a snapshot is read.
+- A write or a deletion adds a revision, and the old one stays until it is compacted.
+- etcd's storage (bbolt) is copy-on-write. To remove a revision, a compaction copies its page with the values
+  that stay on it, here called its neighbors. The old page can be reused only some commits later, and not at
+  all while a client downloads a snapshot.
 - A defragmentation writes a second file beside the first and the write-ahead log (WAL).
 
-A *batch* is the writes or deletions between two compactions. A value's *neighbors* are the values that are
-copied when it is compacted. All sizes are in bytes.
-Sources: etcd's kvstore_compaction.go and wal.go, and bbolt's node.go.
+So before we write, we check two limits. dbSizeInUse must stay below 90 % of the quota (`headroom`). And dbSize,
+including the copies of the next compaction, must stay below 95 % (`allowed_file_growth`), which leaves a
+reserve for other clients. Work that does not fit at once is done in batches, with a compaction after each.
 
-The *headroom* is what can be added to the bytes in use below 90 % of the quota (`HEADROOM_LIMIT`). The *file's
-room* is by how much the file may grow, leaving a *reserve* below the quota for other clients. A *purge* deletes
-many objects in batches.
+The file has one section for each of the four operations. All sizes are in bytes.
+Sources: etcd's kvstore_compaction.go and wal.go, and bbolt's node.go.
 """
 
 from __future__ import annotations
@@ -43,18 +42,20 @@ PAGE_BYTES: Final = 4096
 _FILE_RESERVE: Final = 0.05
 # etcd compacts 1,000 revisions in a commit, and the pages that one commit frees can be used three later.
 _REVISIONS_IN_COMMIT: Final = 1000
+# So about this many copied values take new space before the first freed pages are reused.
 _VALUES_IN_FLIGHT: Final = 3000
 # A page holds at least two values. One that is left alone is merged with the next page, which is copied too.
 NEIGHBORS_PER_VALUE: Final = 3
-# A purge leaves other clients at least this share of the quota, however little is left.
-_LEAST_FILE_RESERVE: Final = 0.01
+# A purge, which deletes many objects in batches, may cut the reserve down to this share of the quota.
+_MIN_FILE_RESERVE: Final = 0.01
 # The share of the free pages that a purge writes to before it compacts. The rest is for other clients.
 _FREE_PAGES_USED: Final = 0.75
 
 # The framing of a transaction's three operations on a key, and that of an entry of the log with its record.
-_LOGGED_FOR_A_KEY = 32
-_LOGGED_FOR_AN_ENTRY = 128
+_WAL_BYTES_PER_KEY = 32
+_WAL_BYTES_PER_ENTRY = 128
 
+# What a defragmentation leaves free on the volume, unless a tenth of the volume is less.
 _DISK_RESERVE: Final = 512 << 20
 
 
@@ -130,15 +131,15 @@ def copied_by_compaction(values: ValueSizes, deleted: float, *, snapshot: bool =
     Their neighbors are not known, so the largest values are assumed. For example, 100 revisions among 1,000
     values of 8 KiB copy 300 of them. While a `snapshot` is read, no copy can reuse the pages of an earlier one.
     """
-    copied = 0.0
-    in_flight = math.inf if snapshot else _VALUES_IN_FLIGHT
+    copied_bytes = 0.0
+    copies_left = math.inf if snapshot else _VALUES_IN_FLIGHT
     for size, number in values.size_counts:
         neighbors_of_each = max(NEIGHBORS_PER_VALUE, PAGE_BYTES / size)
-        touched = min(number, in_flight, deleted * neighbors_of_each)
-        copied += touched * size
-        in_flight -= touched
-        deleted = max(0.0, deleted - touched / neighbors_of_each)
-    return math.ceil(copied)
+        copied_count = min(number, copies_left, deleted * neighbors_of_each)
+        copied_bytes += copied_count * size
+        copies_left -= copied_count
+        deleted = max(0.0, deleted - copied_count / neighbors_of_each)
+    return math.ceil(copied_bytes)
 
 
 def max_copied_for_one_revision(largest: int) -> int:
@@ -177,69 +178,84 @@ def allowed_file_growth(usage: QuotaUsage) -> int:
     return int(usage.bytes_below_quota - _FILE_RESERVE * usage.quota)
 
 
-def room_after(usage: QuotaUsage, size: int, values: int) -> int:
-    """Return the bytes that can be written, leaving room to compact so many values of `size` bytes together."""
-    return min(
-        headroom(usage), allowed_file_growth(usage) - _copied_after_writing(usage, size, values)
-    )
+def room_after(usage: QuotaUsage, size: int, count: int) -> int:
+    """Return the bytes that can be written, leaving room to compact `count` values of `size` bytes together."""
+    file_room = allowed_file_growth(usage) - _copied_after_writing(usage, size, count)
+    return min(headroom(usage), file_room)
 
 
-def _copied_after_writing(usage: QuotaUsage, size: int, values: int) -> int:
-    """Return the most that the compaction after a write of so many values, of `size` bytes together, copies."""
-    # The new values lie between the history of other clients, and those that they replace beside live ones.
-    of_new = min(size, size * _VALUES_IN_FLIGHT // max(values, 1))
-    copied = max(of_new, copied_by_compaction(usage.values, values))
-    if size + copied <= _LEAST_FILE_RESERVE * usage.quota:
-        # So little does not decide whether the compaction of earlier history fits.
+def _copied_after_writing(usage: QuotaUsage, size: int, count: int) -> int:
+    """Return the most that the compaction after a write of `count` values, of `size` bytes together, copies."""
+    # The new values can be copied themselves, because they share pages with other clients' old revisions.
+    new_values_copied = min(size, size * _VALUES_IN_FLIGHT // max(count, 1))
+    # Removing the revisions that they have replaced copies the neighbors of those.
+    copied = max(new_values_copied, copied_by_compaction(usage.values, count))
+    if _is_negligible(usage, size + copied):
         return copied
-    return max(copied, copied_by_compaction(usage.values, values + usage.uncompacted_revisions))
+    return max(copied, copied_by_compaction(usage.values, count + usage.uncompacted_revisions))
 
 
-def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
-    """Whether so many values, of `size` bytes together, can be written and then compacted."""
-    return size <= room_after(usage, size, values)
+def _is_negligible(usage: QuotaUsage, growth: int) -> bool:
+    """Return whether a write is too small to decide whether the compaction of the earlier history fits.
+
+    The copies for that history are then not charged to the write.
+    """
+    return growth <= _MIN_FILE_RESERVE * usage.quota
+
+
+def has_room(usage: QuotaUsage, size: int, count: int) -> bool:
+    """Return whether `count` values, of `size` bytes together, can be written and then compacted."""
+    return size <= room_after(usage, size, count)
 
 
 def room_in_batch(
-    usage: QuotaUsage, size: int, values: int, beside: float = math.inf, before: float = math.inf
+    usage: QuotaUsage,
+    size: int,
+    count: int,
+    neighbor_bytes: float = math.inf,
+    preceding_page_bytes: float = math.inf,
 ) -> int:
-    """Return the bytes that a batch can write, like `room_after`, for a rewrite in the order of last change.
+    """Return the bytes that can be written, like `room_after`, when values are rewritten in the file's order.
 
-    `beside` is the bytes of the neighbors of the replaced revisions. `before` adds up, for each of those
-    revisions, the last page that stays before it. Both are infinite if they are not known. No page counts as
-    reused: a backup may begin after the writes, and the regular compactor does not wait for its end.
+    The batch has `count` values of `size` bytes together. A caller that has scanned the keys knows what lies
+    around their old revisions: `neighbor_bytes` is the size of the neighbors, and `preceding_page_bytes` adds
+    up, for each old revision, the last page that stays before it. Without them, the largest values are assumed.
+
+    No page counts as reused, because a snapshot download may begin after the writes, and kube-apiserver's
+    compaction does not wait for its end.
     """
     largest_page = copied_by_compaction(usage.values, 1)
 
-    def copied(history: int) -> int:
-        of_history = copied_by_compaction(usage.values, history, snapshot=True)
-        once = min(
-            beside + of_history, copied_by_compaction(usage.values, values + history, snapshot=True)
-        )
-        # A commit can leave one revision on a page. That joins the last page that stays, which is copied again.
-        again = (min(before, values * largest_page) + history * largest_page) / _REVISIONS_IN_COMMIT
-        # The new values lie between the history of other clients.
-        return int(size + once + again)
+    def copied_with(earlier_revisions: int) -> int:
+        """Return what is copied by compacting the batch together with so many earlier revisions."""
+        for_earlier = copied_by_compaction(usage.values, earlier_revisions, snapshot=True)
+        worst_case = copied_by_compaction(usage.values, count + earlier_revisions, snapshot=True)
+        neighbors = min(neighbor_bytes + for_earlier, worst_case)
+        # Each commit of the compaction can leave a single revision on a page. bbolt merges that into the
+        # preceding page, and so copies this page a second time. That affects one revision per commit.
+        preceding_pages = min(preceding_page_bytes, count * largest_page)
+        copied_twice = (preceding_pages + earlier_revisions * largest_page) / _REVISIONS_IN_COMMIT
+        # The new values can be copied too, because they share pages with other clients' old revisions.
+        return int(size + neighbors + copied_twice)
 
-    # So little does not decide whether the compaction of earlier history fits.
-    is_little = size + copied(0) <= _LEAST_FILE_RESERVE * usage.quota
-    return min(
-        headroom(usage),
-        allowed_file_growth(usage) - copied(0 if is_little else usage.uncompacted_revisions),
-    )
+    copied = copied_with(earlier_revisions=0)
+    if not _is_negligible(usage, size + copied):
+        copied = copied_with(usage.uncompacted_revisions)
+    return min(headroom(usage), allowed_file_growth(usage) - copied)
 
 
 # Deletions
 
 
 def purge_reserve(usage: QuotaUsage, *, last_resort: bool = False) -> int:
-    """Return by how much a purge that begins now keeps the file below the quota.
+    """Return by how many bytes a purge that begins now keeps the file below the quota.
 
-    That is the usual reserve, or half of what is left: nothing else makes a file this full smaller.
-    As a `last_resort`, a file that is within the usual reserve keeps only the least one.
+    That is the usual 5 % of the quota. In a fuller file, the purge must still be able to work, because nothing
+    else frees space there. So it reserves only half of what is left, but at least 1 %. As a `last_resort`,
+    a file that is already above 95 % reserves just that 1 %.
     """
     usual = _FILE_RESERVE * usage.quota
-    smallest = _LEAST_FILE_RESERVE * usage.quota
+    smallest = _MIN_FILE_RESERVE * usage.quota
     wanted = 0 if last_resort and usage.bytes_below_quota < usual else usage.bytes_below_quota / 2
     return int(max(smallest, min(usual, wanted)))
 
@@ -249,9 +265,8 @@ def smaller_purge_reserve(usage: QuotaUsage, reserve: int) -> int:
 
     That is half of what is left now. If that is no smaller, it is the last resort of `purge_reserve`.
     """
-    # True if halving again would not lower the reserve.
-    is_halved = purge_reserve(usage) >= reserve
-    return min(reserve, purge_reserve(usage, last_resort=is_halved))
+    halving_gains_nothing = purge_reserve(usage) >= reserve
+    return min(reserve, purge_reserve(usage, last_resort=halving_gains_nothing))
 
 
 def tombstones_need_portions(usage: QuotaUsage, size: int) -> bool:
@@ -261,18 +276,18 @@ def tombstones_need_portions(usage: QuotaUsage, size: int) -> bool:
     in portions would only keep etcd full.
     """
     room = usage.bytes_below_quota - purge_reserve(usage)
-    return room > 0 and size > room + _FREE_PAGES_USED * _free_pages(usage)
+    return room > 0 and size > room + _FREE_PAGES_USED * _free_page_bytes(usage)
 
 
 def logged_by_deletions(key_bytes: int, keys: int, in_a_revision: int) -> int:
     """Return what the write-ahead log grows by if so many keys are deleted.
 
-    Each key is there three times: it is compared, deleted, and else read.
+    A transaction names each key three times: to compare it, to delete it, and to read it if it has changed.
     """
-    return 3 * key_bytes + _LOGGED_FOR_A_KEY * keys + _LOGGED_FOR_AN_ENTRY * keys // in_a_revision
+    return 3 * key_bytes + _WAL_BYTES_PER_KEY * keys + _WAL_BYTES_PER_ENTRY * keys // in_a_revision
 
 
-def _free_pages(usage: QuotaUsage) -> int:
+def _free_page_bytes(usage: QuotaUsage) -> int:
     return max(0, usage.quota - usage.bytes_below_quota - usage.in_use)
 
 
@@ -280,36 +295,36 @@ def _free_pages(usage: QuotaUsage) -> int:
 class PurgeRound:
     """One batch of a purge: the deletions between two compactions.
 
-    `start` is etcd's usage before them, and `reserve` its `purge_reserve`. A deletion adds no live data, so it
-    needs no headroom, only room in the file.
+    `start` is etcd's usage before them, and `reserve` the result of `purge_reserve`. A deletion adds no live
+    data, so only the limit on dbSize applies.
     """
 
     start: QuotaUsage
     reserve: int
 
-    def room_after(self, usage: QuotaUsage, size: int, values: int, copied: float) -> int:
-        """Return the bytes that can be written, if this batch then has deleted so many values.
+    def room_after(self, usage: QuotaUsage, size: int, count: int, copied: float) -> int:
+        """Return the bytes that can be written, leaving room to compact the `count` deletions of this batch.
 
-        `size` is what is about to be written. `copied` is the most that their compaction copies, where
-        their neighbors are known, and else infinite. Free pages do not count: they may be too fragmented.
+        `size` is what is about to be written. `copied` is the most that the compaction copies, if the caller
+        knows the neighbors, and else infinite. Free pages do not count, because they may be too fragmented.
         """
         written = max(0, usage.in_use - self.start.in_use) + size
-        copied = min(copied, _copied_after_writing(usage, written, values))
+        copied = min(copied, _copied_after_writing(usage, written, count))
         return int(usage.bytes_below_quota - self.reserve - copied)
 
     def leaves_room(self, usage: QuotaUsage, size: int) -> bool:
         """Return whether the file keeps room for later batches if `size` more bytes are written.
 
-        A batch takes half of the file's room, or the pages that earlier batches have freed, for as long as
-        the file's size shows that etcd uses them. So batches grow as space comes back.
+        A batch may grow the file by half of what is left above the reserve. It may write more than that into
+        the pages that earlier batches have freed, so batches get larger as space comes back. If the file grows
+        all the same, etcd is not using those pages, and the batch ends.
         """
         start = self.start
-        growth = (start.bytes_below_quota - self.reserve) / 2
+        max_file_growth = (start.bytes_below_quota - self.reserve) / 2
+        max_written = max(max_file_growth, _FREE_PAGES_USED * _free_page_bytes(start))
         written = usage.in_use - start.in_use + size
-        return (
-            written <= max(growth, _FREE_PAGES_USED * _free_pages(start))
-            and start.bytes_below_quota - usage.bytes_below_quota <= growth
-        )
+        file_growth = start.bytes_below_quota - usage.bytes_below_quota
+        return written <= max_written and file_growth <= max_file_growth
 
 
 # Defragmentation
@@ -318,23 +333,28 @@ class PurgeRound:
 def wal_size(status: MemberStatus, metrics: MemberMetrics | None, more: int = 0) -> int:
     """Estimate what a member's WAL takes of the disk, after `more` bytes of further writes.
 
-    etcd keeps four full segments, and all that it has logged since its last raft snapshot. When the next one
-    comes is not known, so a longer log is expected to grow by as much again, at most.
+    The WAL consists of segment files. etcd keeps the last four full ones (`STEADY_WAL_BYTES`), or all that it
+    has logged since its last raft snapshot if that is more. When the next snapshot comes is not known, so the
+    part beyond those four is expected to double at most.
     """
     if metrics is None:
         return _with_open_segments(min(more, STEADY_WAL_BYTES))
-    log = metrics.raft_log or RaftLog(metrics.wal_bytes or 0)
-    revision = status.header.revision
-    # The counters begin when the process starts. The revisions from before that were logged too, unless they
-    # were restored from a backup: then the raft index is lower than their number.
-    earlier_revisions = (
-        0 if metrics.puts is None else min(max(0, revision - 1 - metrics.puts), status.raft_index)
-    )
-    ever_logged = (
-        status.db_size * earlier_revisions / max(revision, 1) + log.bytes_since_start + more
-    )
+    log = metrics.raft_log or RaftLog(bytes_since_start=metrics.wal_bytes or 0)
+    ever_logged = _logged_before_start(status, metrics) + log.bytes_since_start + more
+    always_kept = min(ever_logged, STEADY_WAL_BYTES)
     since_snapshot = log.bytes_since_snapshot + min(more, log.excess_wal_bytes)
-    return _with_open_segments(max(since_snapshot, min(ever_logged, STEADY_WAL_BYTES)))
+    return _with_open_segments(max(since_snapshot, always_kept))
+
+
+def _logged_before_start(status: MemberStatus, metrics: MemberMetrics) -> float:
+    """Estimate the bytes logged before the process started, as those revisions' share of dbSize."""
+    if metrics.puts is None:
+        return 0
+    revision = status.header.revision
+    earlier_revisions = max(0, revision - 1 - metrics.puts)
+    # Revisions that were restored from a backup were never logged. The raft index does not count them.
+    logged_revisions = min(earlier_revisions, status.raft_index)
+    return status.db_size * logged_revisions / max(revision, 1)
 
 
 def disk_when_full(
@@ -392,8 +412,17 @@ def disk_need(
     reserve = min(_DISK_RESERVE, volume // 10)
     if urgent:
         reserve = min(reserve, in_use)
-    # The member runs, so a WAL that the volume cannot be holding is smaller than estimated, or elsewhere.
-    usual = (segments * WAL_SEGMENT_BYTES for segments in (STEADY_SEGMENTS, OPEN_SEGMENTS))
-    # So take the first that fits: the estimate, the segments that etcd always keeps, the open ones, or none.
-    wal = next((size for size in (wal, *usual, 0) if size <= wal and file + size <= volume), 0)
-    return DiskNeed(file, in_use * 11 // 10, wal, reserve)
+    copy = in_use * 11 // 10  # A tenth more, because the copy's pages may be packed less tightly.
+    return DiskNeed(file, copy, wal_that_fits(wal, file=file, volume=volume), reserve)
+
+
+def wal_that_fits(estimate: int, *, file: int, volume: int) -> int:
+    """Return the estimated size of the WAL, lowered to what the volume can be holding beside the file.
+
+    The member runs, so a WAL that does not fit must be smaller than estimated. We then assume the segments that
+    etcd always keeps, or only the open ones. If not even those fit, the WAL is on another volume, and takes 0.
+    """
+    for size in (estimate, STEADY_SEGMENTS * WAL_SEGMENT_BYTES, OPEN_SEGMENTS * WAL_SEGMENT_BYTES):
+        if size <= estimate and file + size <= volume:
+            return size
+    return 0

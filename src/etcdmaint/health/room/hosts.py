@@ -1,12 +1,15 @@
-"""Works out which sizes count for each member's host, from what is stated and what is measured.
+"""Works out the memory, the volume and the --snapshot-count of each member's host, which etcd does not report.
 
-- Of a stated and a measured size, the smaller counts, so a size that was pasted from an example does no harm.
-- A command's flag overrides both, because nothing can be edited in a full cluster.
-- What a command measures on its own host replaces an earlier record of that host.
-- For quota protection, the smallest size of another member stands in for one that is not measured.
-  If none is measured, the former members do: a restore, or a rollout of new nodes, can change every ID.
+Quota protection lets a heavy writer go on, so it has to know whether the hosts can hold the growing raft log.
+Each figure is found in three steps:
 
-`disk.disk_of` applies the first three to a volume.
+1. Take what is measured: now if we run on that host, and otherwise from an earlier record.
+2. Where nothing is measured, borrow the worst figure of the other members. If none is measured, borrow from
+   former members, because a restore or a rollout of new nodes can change every member ID.
+3. Apply what the user has stated. The more cautious figure counts, so one that was pasted from an example does
+   no harm. Only a command's flag overrides a measurement, because nothing can be edited in a full cluster.
+
+For the volume, `disk_of` does steps 1 and 3, and `with_other_volume` gives it the size to borrow.
 """
 
 from __future__ import annotations
@@ -28,77 +31,92 @@ def hosts_of(target: Target, observation: ClusterStatus) -> dict[int, Host]:
     """Return the host of each member as it counts for quota protection, by member ID."""
     target = with_other_volume(target, observation)
     measured = {each.id: _measured(target, observation, each.id) for each in observation.members}
-    other = _other_member([host for host in measured.values() if host] or target.hosts.values())
-    return {
-        member_id: replace(
-            _with_stated(target, _completed(host, other)),
-            volume=_volume(target, observation, member_id),
-        )
-        for member_id, host in measured.items()
-    }
+    measured_hosts = [host for host in measured.values() if host]
+    worst = _worst_figures(measured_hosts or target.hosts.values())
+    hosts = {}
+    for member_id, measured_host in measured.items():
+        host = _borrow_missing(measured_host, worst)
+        host = _apply_stated_count(target, host)
+        host = _apply_stated_memory(target, host)
+        hosts[member_id] = replace(host, volume=_volume(target, observation, member_id))
+    return hosts
 
 
 def with_other_volume(target: Target, observation: ClusterStatus) -> Target:
-    """Return the target in which the smallest measured volume stands in for those that are not measured."""
-    measured = replace(target, volume_size=None, fallback_volume=None)
-    volumes = (_volume(measured, observation, each.id) for each in observation.members)
-    former = (each.volume for each in target.hosts.values())
-    return replace(target, fallback_volume=_standing_in(volumes) or _standing_in(former))
+    """Return the target with the smallest measured volume as `fallback_volume`, for the unmeasured members."""
+    only_measurements = replace(target, volume_size=None, fallback_volume=None)
+    present = (_volume(only_measurements, observation, each.id) for each in observation.members)
+    recorded = (each.volume for each in target.hosts.values())
+    return replace(target, fallback_volume=_borrow_smallest(present) or _borrow_smallest(recorded))
 
 
 def _volume(target: Target, observation: ClusterStatus, member_id: int) -> HostCapacity | None:
-    if (status := observation.status(member_id)) is None:
+    """Return the size of a member's volume, or None if it is not known."""
+    status = observation.status(member_id)
+    if status is None:
         return volume_of(target, member_id)
     disk = disk_of(target, status, observation.metrics.get(member_id))
-    return (disk.volume or HostCapacity(disk.size, SizeSource.MEASURED)) if disk else None
+    if disk is None:
+        return None
+    # Only an estimated disk has a `volume`.
+    return disk.volume or HostCapacity(disk.size, SizeSource.MEASURED)
 
 
 def _measured(target: Target, observation: ClusterStatus, member_id: int) -> Host | None:
+    """Measure the member's host if we run on it. Otherwise return its earlier record, if there is one."""
     status = observation.status(member_id)
     here = target.measure_host(status) if status and target.measure_host else None
     return here or target.hosts.get(member_id)
 
 
-def _other_member(hosts: Collection[Host]) -> Host:
-    """Return the least memory and the longest log that any of these hosts has."""
+def _worst_figures(hosts: Collection[Host]) -> Host:
+    """Return an imagined host with the least memory and the largest --snapshot-count of all these hosts."""
     counts = [each.snapshot_count for each in hosts]
-    shared = (each.memory_with_api_server for each in hosts)
+    # A host without a count uses etcd's default, so assume the largest default.
+    largest_count = max(n or OLD_SNAPSHOT_COUNT for n in counts) if any(counts) else None
+    shared_sizes = [each.memory_with_api_server for each in hosts if each.memory_with_api_server]
     return Host(
-        memory=_standing_in(each.memory for each in hosts),
-        snapshot_count=max(n or OLD_SNAPSHOT_COUNT for n in counts) if any(counts) else None,
-        memory_with_api_server=min(filter(None, shared), default=None),
+        memory=_borrow_smallest(each.memory for each in hosts),
+        snapshot_count=largest_count,
+        memory_with_api_server=min(shared_sizes, default=None),
     )
 
 
-def _completed(host: Host | None, other: Host) -> Host:
-    """Fill in what is not measured. A measured member without a count has etcd's default."""
-    if host is None:
-        return other
-    return host if host.memory else replace(other, snapshot_count=host.snapshot_count)
+def _borrow_missing(measured: Host | None, worst: Host) -> Host:
+    """Return the measured host, with the `worst` figures of the others for what is missing."""
+    if measured is None:
+        return worst
+    if measured.memory:
+        return measured
+    # The count is not borrowed, because a measured member without one uses etcd's default.
+    return replace(worst, snapshot_count=measured.snapshot_count)
 
 
-def _with_stated(target: Target, host: Host) -> Host:
-    # The larger count makes the longer log.
-    count = max(filter(None, (target.snapshot_count, host.snapshot_count)), default=None)
+def _apply_stated_count(target: Target, host: Host) -> Host:
+    """Apply the stated --snapshot-count. The larger count is the cautious one: it makes the longer log."""
     if "snapshot_count" in target.fields_set_by_flags:
-        count = target.snapshot_count
+        return replace(host, snapshot_count=target.snapshot_count)
+    counts = [count for count in (target.snapshot_count, host.snapshot_count) if count]
+    return replace(host, snapshot_count=max(counts, default=None))
+
+
+def _apply_stated_memory(target: Target, host: Host) -> Host:
+    """Apply the stated memory to what etcd can have, and to what it shares with a kube-apiserver."""
     if not target.memory_size:
-        return replace(host, snapshot_count=count)
+        return host
     stated = HostCapacity(target.memory_size, SizeSource.STATED)
-    shared = host.memory_with_api_server
-    # Without a measurement, the controllers on the members' hosts show that an API server is there too.
-    is_shared = bool(shared or (target.controllers and not host.memory))
-    if "memory_size" in target.fields_set_by_flags:
-        host = replace(host, memory=None)
-        shared = None
-    return replace(
-        host,
-        memory=smallest_capacity((stated, host.memory)),
-        snapshot_count=count,
-        memory_with_api_server=min(stated.bytes, shared or stated.bytes) if is_shared else None,
-    )
+    is_flag = "memory_size" in target.fields_set_by_flags
+    memory = stated if is_flag else smallest_capacity((stated, host.memory))
+    shared_bytes = None
+    if host.memory_with_api_server:
+        shared_bytes = stated.bytes if is_flag else min(stated.bytes, host.memory_with_api_server)
+    elif target.controllers and not host.memory:
+        # Nothing is measured, but Kubernetes' controllers run on the members' hosts, so an API server does too.
+        shared_bytes = stated.bytes
+    return replace(host, memory=memory, memory_with_api_server=shared_bytes)
 
 
-def _standing_in(sizes: Iterable[HostCapacity | None]) -> HostCapacity | None:
+def _borrow_smallest(sizes: Iterable[HostCapacity | None]) -> HostCapacity | None:
+    """Return the smallest known size, marked so that messages call it that of another member."""
     size = smallest_capacity(sizes)
-    return size and replace(size, source=SizeSource.OTHER_MEMBER)
+    return replace(size, source=SizeSource.OTHER_MEMBER) if size else None

@@ -1,11 +1,14 @@
 """Forecasts when an etcd database reaches its quota, from hourly samples of its size.
 
-The operator keeps the samples and the forecast in the status of an EtcdConnection.
+An alert should come before a leak fills etcd in one night, but not each morning when people begin to work.
+The time left is the distance to the quota, divided by the rate that `growth_bytes_per_second` finds.
 
-The *pace*, or growth rate, is the median of the slopes between all pairs of samples of two days, so that
-neither a saw-tooth nor a burst counts. Where the last six hours have led above everything before them, their
-slowest two hours count if they were faster. So a leak shows within hours, and the daily rise of a steady etcd
-does not. The other methods that were tried are in docs/decisions/0103-forecast.md.
+There are two forecasts, because the two sizes shrink in different ways. dbSizeInUse falls with every
+compaction, so `forecast_in_use` has to tell that saw-tooth from a real cleanup. dbSize falls only in a
+defragmentation, so `forecast_file` simply begins anew after a fall.
+
+The operator keeps the samples and the forecast in the status of an EtcdConnection.
+docs/decisions/0103-forecast.md has the reasons for the method.
 """
 
 from __future__ import annotations
@@ -16,6 +19,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from itertools import combinations
 from statistics import median
+from typing import NamedTuple
 
 from etcdmaint.api.connection import SizeSample
 
@@ -25,10 +29,19 @@ KEPT_SAMPLES = 48
 MIN_SAMPLES = 6
 """How many samples a forecast needs."""
 
-_SHRUNK = 0.9
-"""Below this share of the size before, space was given back on purpose: no saw-tooth."""
-_FURTHEST = timedelta(days=14)
+_RECENT_HOURS = 6
+"""How many of the latest samples show the present state, as opposed to the trend of two days."""
+_SHRUNK_SHARE = 0.9
+"""A size that falls below this share of the earlier one was reduced on purpose."""
+_ROOMY_QUOTA_SHARE = 0.9
+"""Below this share of its quota, an etcd has room again. Above it, we would leave NOSPACE armed."""
+_MAX_HORIZON = timedelta(days=14)
 """Two days of samples allow no forecast beyond this."""
+
+
+class _SizeAt(NamedTuple):
+    hour: datetime
+    size: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,46 +77,46 @@ def with_sample(samples: Sequence[SizeSample], new: SizeSample) -> tuple[SizeSam
 def forecast_in_use(
     samples: Sequence[SizeSample], quota: int | None, now: datetime, present: int
 ) -> Forecast:
-    """Forecast when the size in use reaches the quota. No defragmentation helps then.
+    """Forecast when dbSizeInUse, which is `present` now, reaches the quota. No defragmentation helps then.
 
-    The low points give the pace, since they are what compaction cannot drop. The highest point since the last
-    cure gives the distance to the quota. `present` is the size in use now.
+    The rate comes from each hour's lowest size, because that is what compaction cannot drop. The distance to
+    the quota comes from the recent peaks, because a peak reaches the quota first.
     """
-    highs = [each.in_use_high for each in _after_last_cure(samples, quota, present)]
+    highs = [each.in_use_high for each in _since_last_cleanup(samples, quota, present)]
     high = highest_recent_size(highs) if highs else present
     return _forecast([(each.hour, each.in_use_low) for each in samples], high, quota, now)
 
 
-def _after_last_cure(
+def _since_last_cleanup(
     samples: Sequence[SizeSample], quota: int | None, present: int
 ) -> Sequence[SizeSample]:
     """Return the samples after the last hour in which space was given back, or all if there was none.
 
-    The highest size of that hour is from before the cure, so it says nothing about the room that is left.
+    The peak of that hour is from before the cleanup, so it says nothing about the room that is left.
     """
-    # An etcd that was full and has shrunk by a few percent is not cured. A rescue would leave NOSPACE armed.
-    has_room = quota is not None and present < _SHRUNK * quota
+    # An etcd that was full and has shrunk by a few percent is still in danger, so its peaks still count.
+    has_room = quota is not None and present < _ROOMY_QUOTA_SHARE * quota
     for index in reversed(range(len(samples))):
         sample = samples[index]
         was_full = quota is not None and sample.in_use_high >= quota
         # Regular compaction returns to about the same low point in every hour.
-        earlier_lows = [each.in_use_low for each in samples[max(index - MIN_SAMPLES, 0) : index]]
-        has_fallen = sample.in_use_low < _SHRUNK * min(earlier_lows, default=0)
+        earlier_lows = [each.in_use_low for each in samples[max(index - _RECENT_HOURS, 0) : index]]
+        has_fallen = sample.in_use_low < _SHRUNK_SHARE * min(earlier_lows, default=0)
         if has_room and (was_full or has_fallen):
             return samples[index + 1 :]
     return samples
 
 
 def highest_recent_size(highs: Sequence[int]) -> int:
-    """Return the highest of the last six hourly sizes, or of those since the last fall by over a tenth.
+    """Return the highest of the recent hourly peaks, leaving out those before the peaks last fell.
 
-    The newest hour has just begun, so its low size proves no fall.
+    The newest hour has just begun and may not have had its peak yet, so it does not count as a fall.
     """
-    lately = highs[-MIN_SAMPLES:]
-    for index in range(len(lately) - 2, 0, -1):
-        if lately[index] < _SHRUNK * lately[index - 1]:
-            return max(lately[index:])
-    return max(lately)
+    recent = highs[-_RECENT_HOURS:]
+    for index in reversed(range(1, len(recent) - 1)):
+        if recent[index] < _SHRUNK_SHARE * recent[index - 1]:
+            return max(recent[index:])
+    return max(recent)
 
 
 def forecast_file(samples: Sequence[SizeSample], quota: int | None, now: datetime) -> Forecast:
@@ -111,17 +124,18 @@ def forecast_file(samples: Sequence[SizeSample], quota: int | None, now: datetim
 
     Only the samples since the file last shrank by over a tenth count.
     """
-    sizes: list[tuple[datetime, int]] = []
+    sizes: list[_SizeAt] = []
     for sample in samples:
-        if sizes and sample.db_size < _SHRUNK * sizes[-1][1]:
+        if sizes and sample.db_size < _SHRUNK_SHARE * sizes[-1].size:
             sizes.clear()
-        sizes.append((sample.hour, sample.db_size))
-    return _forecast(sizes, sizes[-1][1], quota, now)
+        sizes.append(_SizeAt(sample.hour, sample.db_size))
+    return _forecast(sizes, sizes[-1].size, quota, now)
 
 
 def _forecast(
     sizes: Sequence[tuple[datetime, int]], size: int, quota: int | None, now: datetime
 ) -> Forecast:
+    """Forecast when `size` reaches the quota, if it grows as the `sizes` have."""
     if quota is None:
         return Forecast("not known: etcd does not report its quota")
     if size >= quota:
@@ -133,7 +147,7 @@ def _forecast(
         )
     pace = growth_bytes_per_second(sizes)
     seconds_left = (quota - size) / pace if pace > 0 else math.inf
-    if seconds_left >= _FURTHEST.total_seconds():
+    if seconds_left >= _MAX_HORIZON.total_seconds():
         return Forecast("not full within two weeks at this pace")
     duration = (
         f"{seconds_left / 3600:.0f} h"
@@ -144,15 +158,23 @@ def _forecast(
 
 
 def growth_bytes_per_second(sizes: Sequence[tuple[datetime, int]]) -> float:
-    """Return the bytes a second by which a size grows. The newest sample is the last."""
-    pace = median(_slope(a, b) for a, b in combinations(sizes, 2))  # Theil and Sen
-    before = sizes[:-MIN_SAMPLES]
-    lately = sizes[-MIN_SAMPLES:]
-    # A new high may be a leak that has just begun: take the slowest two of the last six hours, if faster.
-    if before and lately[-1][1] > max(size for _, size in before):
-        return max(pace, min(map(_slope, lately, lately[2:])))
-    return pace
+    """Return the bytes a second by which a size grows. `sizes` has the hour and the size, the newest last.
+
+    The usual rate is the median of the slopes between all pairs of samples (Theil and Sen), which ignores both
+    a saw-tooth and a burst. But a new leak would take many hours to move that median. So if the size is above
+    all that came before the last six hours, which the daily rise of a steady etcd is not, the rate of those
+    hours counts if it is higher.
+    """
+    samples = [_SizeAt(*each) for each in sizes]
+    usual_rate = median(_slope(earlier, later) for earlier, later in combinations(samples, 2))
+    older = samples[:-_RECENT_HOURS]
+    recent = samples[-_RECENT_HOURS:]
+    if not older or recent[-1].size <= max(each.size for each in older):
+        return usual_rate
+    # Take the slowest stretch of two hours, so that only a rise that has lasted counts.
+    sustained_rate = min(_slope(recent[i], recent[i + 2]) for i in range(len(recent) - 2))
+    return max(usual_rate, sustained_rate)
 
 
-def _slope(earlier: tuple[datetime, int], later: tuple[datetime, int]) -> float:
-    return (later[1] - earlier[1]) / (later[0] - earlier[0]).total_seconds()
+def _slope(earlier: _SizeAt, later: _SizeAt) -> float:
+    return (later.size - earlier.size) / (later.hour - earlier.hour).total_seconds()

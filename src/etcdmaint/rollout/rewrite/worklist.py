@@ -123,8 +123,8 @@ class Worklist:
             replace(usage, values=self._stored),
             size,
             end - first,
-            copied_neighbors,
-            last_page_bytes,
+            neighbor_bytes=copied_neighbors,
+            preceding_page_bytes=last_page_bytes,
         )
 
     def end_of_batch(self, usage: QuotaUsage, first: int) -> int:
