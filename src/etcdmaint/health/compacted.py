@@ -1,14 +1,15 @@
 """Finds out from etcd itself whether its history is being compacted.
 
-Settings and compact_rev_key show only what is intended. The condition Compacting, its metrics, the policy, the
-check Compaction and `diagnose` all use this module. The *head* is the store's newest revision.
+If nothing compacts etcd, old revisions pile up until it is full. Settings and kube-apiserver's compact_rev_key
+show only what is intended, so this module watches the compacted revision, and compares it with the newest
+revision (the head).
 
 /metrics have the compacted revision, also after a restart. Without them, we read at a revision that was last
 seen to exist: etcd refuses the read if a compaction has passed it. etcd counts that as a failed request, so
 after a refusal we continue from the head. No compaction then causes two refusals.
 
-The *evidence* is a `CompactionEvidence`. Its `kept` is a revision, whereas `kept` in the functions that judge
-is a number of revisions.
+`CompactionObserver` collects this evidence. The functions after it turn the evidence into the health check
+Compaction, and do no I/O.
 """
 
 from __future__ import annotations
@@ -27,15 +28,15 @@ if TYPE_CHECKING:
 
 MANY_REVISIONS: Final = 10_000
 """A history that is shorter needs no compaction, however old it is."""
-# Revisions. A new cluster writes fewer before its first compaction.
-_NEVER_COMPACTED: Final = 100_000
+# A new cluster writes fewer revisions before its first compaction.
+_URGENT_IF_NEVER_COMPACTED_REVISIONS: Final = 100_000
 # etcd's periodic compactor runs once an hour at the least.
 STALLED_SECONDS: Final = 4000.0
-# People keep a week, and etcd waits for one more retention after a restart.
-_LONGEST_RETENTION: Final = 15 * 24 * 3600.0
-_TIMEOUT: Final = 2.0
+# People keep up to a week of history, and after a restart etcd waits as long again before it compacts.
+_LONGEST_RETENTION_SECONDS: Final = 15 * 24 * 3600.0
+_READ_TIMEOUT_SECONDS: Final = 2.0
 
-# A policy's message ends with one of these.
+# The status message of a defragmentation policy can end with one of these.
 UNCOMPACTED_MESSAGE: Final = (
     "This etcd shows no recent compaction, and a run frees no space that history takes. Unless etcd keeps "
     "it on purpose (--auto-compaction-retention), set spec.compaction.interval of its EtcdConnection, or the "
@@ -62,8 +63,9 @@ class CompactionEvidence:
     saw_compaction: bool = False
     """Whether a compaction was noticed at that time. Otherwise it was the first poll."""
     overdue_seconds: float = 0.0
-    """Seconds for which `oldest_readable_revision` has stayed readable with many revisions after it; 0 below
-    STALLED_SECONDS.
+    """For how long `oldest_readable_revision` has stayed readable although many revisions follow it.
+
+    It is 0 until that has lasted for `STALLED_SECONDS`.
     """
 
 
@@ -85,16 +87,17 @@ class CompactionObserver:
 
     def record(self, revision: int, head: int, now: float) -> None:
         """Record the compacted revision, from /metrics or from a compaction that etcd has accepted."""
-        if self.evidence is None or revision > self.evidence.revision:
-            self.evidence = CompactionEvidence(
-                revision=revision,
-                oldest_readable_revision=max(
-                    revision, self.evidence.oldest_readable_revision if self.evidence else 1
-                ),
-                since=now,
-                head=head,
-                saw_compaction=self.evidence is not None,
-            )
+        earlier = self.evidence
+        if earlier is not None and revision <= earlier.revision:
+            return
+        oldest_readable = earlier.oldest_readable_revision if earlier else 1
+        self.evidence = CompactionEvidence(
+            revision=revision,
+            oldest_readable_revision=max(revision, oldest_readable),
+            since=now,
+            head=head,
+            saw_compaction=earlier is not None,
+        )
 
     async def poll(self, member: MemberClient, key: bytes, head: int, now: float) -> None:
         """Update the evidence without /metrics, by reading `key` at an old revision. Raises EtcdError.
@@ -105,17 +108,14 @@ class CompactionObserver:
         if evidence is None:
             self.evidence = await _first_poll(member, key, head, now)
             return
-        waited = now - evidence.since
-        is_due = (
-            head - evidence.oldest_readable_revision > MANY_REVISIONS and waited > STALLED_SECONDS
-        )
-        if not is_due and evidence.revision:
+        oldest = evidence.oldest_readable_revision
+        waited_seconds = now - evidence.since
+        is_overdue = head - oldest > MANY_REVISIONS and waited_seconds > STALLED_SECONDS
+        if evidence.revision and not is_overdue:
             return
-        if (
-            not await self.is_compacted(member, key, evidence.oldest_readable_revision, now)
-            and is_due
-        ):
-            self.evidence = replace(evidence, overdue_seconds=waited)
+        was_compacted = await self.is_compacted(member, key, oldest, now)
+        if is_overdue and not was_compacted:
+            self.evidence = replace(evidence, overdue_seconds=waited_seconds)
 
     async def is_compacted(
         self, member: MemberClient, key: bytes, revision: int, now: float
@@ -138,116 +138,146 @@ async def _first_poll(
     member: MemberClient, key: bytes, head: int, now: float
 ) -> CompactionEvidence:
     """Find out whether etcd keeps many revisions, and whether it keeps all. At most one read is refused."""
-    kept = head
+    oldest_readable = head
     # Try the revision just over MANY_REVISIONS back, and then the very first.
     for revision in sorted({max(head - MANY_REVISIONS - 1, 1), 1}, reverse=True):
         if not await _is_readable(member, key, revision):
             return CompactionEvidence(
-                revision=revision + 1, oldest_readable_revision=kept, since=now, head=head
+                revision=revision + 1,
+                oldest_readable_revision=oldest_readable,
+                since=now,
+                head=head,
             )
-        kept = revision
+        oldest_readable = revision
     return CompactionEvidence(revision=0, oldest_readable_revision=1, since=now, head=head)
 
 
 async def _is_readable(member: MemberClient, key: bytes, revision: int) -> bool:
     # Linearizable, so that a member that lags does not answer for the cluster.
     try:
-        await member.range(key, revision=revision, count_only=True, timeout=_TIMEOUT)
+        await member.range(key, revision=revision, count_only=True, timeout=_READ_TIMEOUT_SECONDS)
     except RevisionCompacted:
         return False
     return True
 
 
 async def _head(member: MemberClient, key: bytes) -> int:
-    return (await member.range(key, count_only=True, timeout=_TIMEOUT)).header.revision
+    return (await member.range(key, count_only=True, timeout=_READ_TIMEOUT_SECONDS)).header.revision
 
 
 def judge_history(
-    kept: int, idle: float | None, *, never_compacted: bool, keys: int = 0, gap: float = 0.0
+    kept_revisions: int,
+    idle_seconds: float | None,
+    *,
+    never_compacted: bool,
+    keys: int = 0,
+    allowed_idle_seconds: float = 0.0,
 ) -> Check:
-    """Return the check Compaction for `kept` revisions, after at least `idle` seconds without a compaction.
+    """Return the check Compaction, which fails if the history is long and no compactor seems to run.
 
-    If etcd was never compacted, the revisions that created its `keys` do not count as history. `gap` is the
-    seconds that the requested interval allows between two compactions; 0 if none was requested.
+    Nothing was compacted for at least `idle_seconds`; None if that is unknown. If the user has asked for a
+    long compaction interval, `allowed_idle_seconds` is the time that may pass between two compactions.
     """
     check = CheckName.COMPACTION
-    stalled = (idle or 0) > max(STALLED_SECONDS, gap)
-    if kept - (keys if never_compacted else 0) > MANY_REVISIONS:
-        if never_compacted:
-            text = f"this etcd has never been compacted: all {kept} revisions are kept"
-            return check.failed(text, urgent=stalled or kept > _NEVER_COMPACTED)
-        if idle is None:
-            return check.not_checked("no member's /metrics tell when history was last compacted")
-        if stalled:
-            since = rough_duration(idle)
-            return check.failed(
-                f"nothing has compacted this etcd for {since}: old revisions pile up"
-            )
-    return check.passed(
-        format_count(kept, "revision is kept", "revisions are kept")
-        + ("; none was compacted yet" if never_compacted else "")
-    )
+    # The revisions that created the current keys are no history that a compaction could drop.
+    old_revisions = kept_revisions - keys if never_compacted else kept_revisions
+    if old_revisions <= MANY_REVISIONS:
+        return _passed(kept_revisions, never_compacted=never_compacted)
+    is_stalled = (idle_seconds or 0) > max(STALLED_SECONDS, allowed_idle_seconds)
+    if never_compacted:
+        text = f"this etcd has never been compacted: all {kept_revisions} revisions are kept"
+        is_past_new_cluster = kept_revisions > _URGENT_IF_NEVER_COMPACTED_REVISIONS
+        return check.failed(text, urgent=is_stalled or is_past_new_cluster)
+    if idle_seconds is None:
+        return check.not_checked("no member's /metrics tell when history was last compacted")
+    if is_stalled:
+        duration = rough_duration(idle_seconds)
+        return check.failed(
+            f"nothing has compacted this etcd for {duration}: old revisions pile up"
+        )
+    return _passed(kept_revisions, never_compacted=False)
+
+
+def _passed(kept_revisions: int, *, never_compacted: bool) -> Check:
+    text = format_count(kept_revisions, "revision is kept", "revisions are kept")
+    if never_compacted:
+        text += "; none was compacted yet"
+    return CheckName.COMPACTION.passed(text)
 
 
 def judge_by_metrics(
-    evidence: CompactionEvidence, head: int, now: float, last: float, keys: int, gap: float
+    evidence: CompactionEvidence,
+    *,
+    current_head: int,
+    now: float,
+    idle_since: float | None,
+    keys: int,
+    allowed_idle_seconds: float,
 ) -> Check:
     """Return the check Compaction from /metrics that were read over time.
 
-    By the /metrics, nothing was compacted after the time `last`; 0 if that is unknown. `keys` and `gap` are
-    passed to `judge_history`.
+    By the latest /metrics, nothing was compacted after `idle_since`; None if they do not tell. `keys` and
+    `allowed_idle_seconds` are passed to `judge_history`.
     """
-    watched_seconds = now - evidence.since
-    # Count the idle time from the last compaction that we noticed. Without any known time, count it from our
-    # first poll, once that is long enough ago to matter.
-    if evidence.saw_compaction or (not last and watched_seconds > STALLED_SECONDS):
-        last = max(last, evidence.since)
-    kept = max(head - evidence.revision, 0)
-    check = judge_history(
-        kept,
-        now - last if last else None,
-        never_compacted=not evidence.revision,
-        keys=keys,
-        gap=gap,
-    )
-    # Only one failure is softened below: etcd was compacted once, and nothing was written since
-    # `evidence.since`.
-    if not (check.has_failed and evidence.revision and head == evidence.head):
-        return check
-    # The head has not moved, and etcd's own compactor does not compact while nothing is written.
     if evidence.saw_compaction:
-        return check.name.passed(f"{kept} revisions are kept, and nothing is written")
-    return replace(check, urgent=False)
-
-
-def unchecked_if_long_history(check: Check, kept: int) -> Check:
-    """Return the check as "not checked" if it has passed with a long history.
-
-    Callers use this while no compaction was seen yet, as after a restart.
-    """
-    if check.result is CheckResult.PASSED and kept > MANY_REVISIONS:
-        return check.name.not_checked(f"{kept} old revisions are kept; no compaction was seen yet")
+        idle_since = max(idle_since or 0, evidence.since)
+    elif not idle_since and now - evidence.since > STALLED_SECONDS:
+        # We have watched for long enough to say ourselves that nothing is compacted.
+        idle_since = evidence.since
+    kept_revisions = max(current_head - evidence.revision, 0)
+    never_compacted = not evidence.revision
+    check = judge_history(
+        kept_revisions,
+        now - idle_since if idle_since else None,
+        never_compacted=never_compacted,
+        keys=keys,
+        allowed_idle_seconds=allowed_idle_seconds,
+    )
+    nothing_was_written = current_head == evidence.head
+    if check.has_failed and nothing_was_written and not never_compacted:
+        # etcd's own compactor does not compact while nothing is written, so it may well be running.
+        if evidence.saw_compaction:
+            return check.name.passed(f"{kept_revisions} revisions are kept, and nothing is written")
+        return replace(check, urgent=False)
     return check
 
 
-def judge_by_reads(evidence: CompactionEvidence, head: int) -> Check:
-    """Return the check Compaction without /metrics.
+def unchecked_if_long_history(check: Check, kept_revisions: int) -> Check:
+    """Turn a check that has passed with a long history into "not checked".
 
-    Reads cannot distinguish a long retention from a compactor that has stopped, so no failure is urgent.
+    This is for callers that have seen no compaction yet, as after a restart, and so cannot vouch for one.
+    """
+    if check.result is CheckResult.PASSED and kept_revisions > MANY_REVISIONS:
+        text = f"{kept_revisions} old revisions are kept; no compaction was seen yet"
+        return check.name.not_checked(text)
+    return check
+
+
+def judge_by_reads(evidence: CompactionEvidence, current_head: int) -> Check:
+    """Return the check Compaction without /metrics, from the reads of `CompactionObserver.poll`.
+
+    Reads cannot distinguish a long retention from a compactor that has stopped. So no failure is urgent, and
+    an etcd that was once compacted fails only if it is written to and keeps more than any usual retention.
     """
     check = CheckName.COMPACTION
-    if not evidence.revision:
-        return replace(judge_history(head, None, never_compacted=True), urgent=False)
-    kept = head - evidence.oldest_readable_revision
+    never_compacted = not evidence.revision
+    if never_compacted:
+        result = judge_history(current_head, idle_seconds=None, never_compacted=True)
+        return replace(result, urgent=False)
+    min_kept = current_head - evidence.oldest_readable_revision
     if evidence.overdue_seconds:
-        text = f"at least {kept} revisions and {rough_duration(evidence.overdue_seconds)} of history are kept"
-        if evidence.overdue_seconds > _LONGEST_RETENTION and head != evidence.head:
+        duration = rough_duration(evidence.overdue_seconds)
+        text = f"at least {min_kept} revisions and {duration} of history are kept"
+        was_written_to = current_head != evidence.head
+        if was_written_to and evidence.overdue_seconds > _LONGEST_RETENTION_SECONDS:
             return check.failed(text, urgent=False)
         return check.not_checked(f"{text}; only /metrics tell whether that is etcd's retention")
     if evidence.saw_compaction:
         return check.passed("a compaction was seen")
-    if kept > MANY_REVISIONS:
-        return check.not_checked(f"at least {kept} revisions are kept; no compaction was seen yet")
+    if min_kept > MANY_REVISIONS:
+        return check.not_checked(
+            f"at least {min_kept} revisions are kept; no compaction was seen yet"
+        )
     return check.passed("history has been compacted")
 
 

@@ -1,7 +1,8 @@
-"""Surveys a cluster: asks everything that the checks read. It changes nothing and blocks no member.
+"""Asks all members of a cluster at once for what the health checks need. It changes nothing.
 
-`status`, `diagnose` and the operator all take this survey. Its `ClusterStatus` is what a defragmentation
-judges before it touches a member.
+The checks do no I/O, and judge one `Survey`: each member's Status and /metrics, whether a linearizable read
+is answered, and whether the members hold the same data. `status`, `diagnose` and the operator all take this
+survey. The operator repeats it often, so it can reuse the costly parts of the previous one.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from etcdmaint.health.timed_reads import TimedReads
 
 METRICS_SECONDS = 2.0
 """A member's /metrics answer in milliseconds, if at all: a host that is gone is not waited for longer."""
+_PASSED = Comparison(differences=(), unchecked="")
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,28 +40,37 @@ class Scrape:
 class Survey:
     """What is known of a cluster at about one instant.
 
-    `read_error`: why no linearizable read was answered. What is recent lies between the
-    `earlier_scrape` scrape and the `latest_scrape`. `quota_bytes` is for members that do not report theirs.
-    `compacted_revision` is None where only the metrics can show it. `reads` are by member ID.
-    `cache` compares etcd with an API server's cache.
+    `take_survey` fills the fields up to `quota_bytes`. Callers that know more add it with `replace`.
     """
 
     cluster_id: int
     observation: ClusterStatus
     read_error: EtcdmaintError | None = None
+    """Why the linearizable read was not answered."""
     latest_scrape: Scrape = field(default_factory=Scrape)
     earlier_scrape: Scrape = field(default_factory=Scrape)
+    """Checks subtract its counters from the latest, to see what is recent. Empty after only one scrape."""
     data: Comparison = field(default=Comparison(unchecked="the members were not compared"))
+    """Whether the members hold the same data."""
+    quota_bytes: int | None = None
+    """The quota that the user has stated, for members that do not report theirs."""
+
+    disks: Mapping[int, Disk] = field(default_factory=dict)
+    compacted_revision: int | None = None
+    """None if it was not read from etcd, so that only the /metrics can show it."""
+
+    # Added by `diagnose`.
     hash_comparison: Comparison = field(
         default=Comparison(unchecked="only `diagnose --deep` compares them")
     )
-    quota_bytes: int | None = None
-    compacted_revision: int | None = None
     reads: Mapping[int, TimedReads] = field(default_factory=dict)
+    """How long reads took, by member ID."""
     cache: Comparison = field(default=Comparison(unchecked="no API server was asked"))
-    disks: Mapping[int, Disk] = field(default_factory=dict)
+    """Whether an API server's cache agrees with etcd."""
+
+    # Added by the operator.
     compaction_evidence: CompactionEvidence | None = None
-    """What etcd has shown of its compaction over time; None for a single survey."""
+    """What etcd has shown of its compaction over time."""
     compaction_gap_seconds: float = 0.0
     """The seconds that may pass between two compactions at the interval that was asked for; 0 for none."""
 
@@ -140,39 +151,60 @@ async def take_survey(
     for its Status.
     """
     members = cluster.members
-    wanted = [] if previous else [member.id for member in members]
-    statuses, scraped, read_error = await asyncio.gather(
-        cluster.statuses(timeout), scrape(cluster, wanted, now=now, timeout=timeout), read
+    ids_to_scrape = [] if previous else [member.id for member in members]
+    statuses, new_scrape, read_error = await asyncio.gather(
+        cluster.statuses(timeout), scrape(cluster, ids_to_scrape, now=now, timeout=timeout), read
     )
     if previous:
-        # Only /metrics show whether such a member is being defragmented.
-        blocked = [each for each, status in statuses.items() if may_be_blocked(status)]
-        scraped = await scrape(cluster, blocked, now=now, timeout=timeout)
-    observation = ClusterStatus(members=members, statuses=statuses, metrics=scraped.members)
+        latest_scrape = previous.latest_scrape
+        earlier_scrape = previous.earlier_scrape
+        # Only current /metrics show whether a member that seems blocked is being defragmented. They cover
+        # just those members, so they go into the observation, and do not replace the full scrape.
+        blocked_ids = [each for each, status in statuses.items() if may_be_blocked(status)]
+        current_metrics = (await scrape(cluster, blocked_ids, now=now, timeout=timeout)).members
+    else:
+        latest_scrape = new_scrape
+        earlier_scrape = Scrape()
+        current_metrics = new_scrape.members
+    observation = ClusterStatus(members=members, statuses=statuses, metrics=current_metrics)
     survey = Survey(
         cluster_id=cluster.cluster_id,
         observation=observation,
         read_error=read_error,
-        latest_scrape=previous.latest_scrape if previous else scraped,
-        earlier_scrape=previous.earlier_scrape if previous else Scrape(),
+        latest_scrape=latest_scrape,
+        earlier_scrape=earlier_scrape,
         quota_bytes=quota_bytes,
     )
     if read_error is not None:
         return replace(survey, data=Comparison(unchecked="no linearizable read is answered"))
-    # All members have answered, but they agree on no leader.
-    if not (previous or observation.leader or survey.members_without_status):
-        # The read has waited for the end of an election, which Status does not.
-        survey = replace(
-            survey, observation=replace(observation, statuses=await cluster.statuses(timeout))
-        )
-    leaderless = [member_id for member_id, _, status in survey.answers() if not status.leader]
-    skip = [*(member.id for member in survey.members_without_status), *leaderless]
-    # Two leaders may be two clusters, which only their member lists show while nothing is written.
-    split = len({status.leader for _, _, status in survey.answers()} - {0}) > 1
-    # An empty `Comparison` is one that has passed.
-    if previous and previous.data == Comparison() and not (skip or split):
-        return replace(survey, data=previous.data)
-    data = await compare_members(
-        cluster, timeout=timeout, skip=skip, thorough=count_keys or split, leaderless=leaderless
+    all_answered_without_leader = not observation.leader and not survey.members_without_status
+    if all_answered_without_leader and previous is None:
+        # Status was answered during an election. The read has waited for its end, so ask again.
+        observation = replace(observation, statuses=await cluster.statuses(timeout))
+        survey = replace(survey, observation=observation)
+    passed_before = previous is not None and previous.data == _PASSED
+    data = await _compare_data(
+        cluster, survey, timeout=timeout, count_keys=count_keys, passed_before=passed_before
     )
     return replace(survey, data=data)
+
+
+async def _compare_data(
+    cluster: ClusterClient, survey: Survey, *, timeout: float, count_keys: bool, passed_before: bool
+) -> Comparison:
+    """Compare the members that have a leader. An earlier pass stands while all follow the same leader."""
+    silent_ids = [member.id for member in survey.members_without_status]
+    leaderless_ids = [member_id for member_id, _, status in survey.answers() if not status.leader]
+    leader_ids = {status.leader for _, _, status in survey.answers() if status.leader}
+    all_follow_one_leader = not silent_ids and not leaderless_ids and len(leader_ids) <= 1
+    if passed_before and all_follow_one_leader:
+        return _PASSED
+    # Two leaders may be two clusters. While nothing is written, only their member lists show that, and only
+    # a thorough comparison reads those.
+    return await compare_members(
+        cluster,
+        timeout=timeout,
+        skip=[*silent_ids, *leaderless_ids],
+        thorough=count_keys or len(leader_ids) > 1,
+        leaderless=leaderless_ids,
+    )

@@ -1,8 +1,7 @@
-"""Checks how the cluster is set up: quotas, releases, compaction and voters. Pure.
+"""Checks how the cluster is set up: its quotas, releases, compaction and voters. Does no I/O.
 
-`passed_if_all_answered` passes a check, unless some members gave no status
-(`survey.measurable_without_status`): it is then "not checked". `survey.compacted` is what repeated surveys have
-shown of the compaction, and is None for a single survey.
+Such faults show no symptom until etcd is full or a member fails, so each check looks for one in a survey of
+the members. The checks of quotas and releases cannot pass while a member is silent, and are then "not checked".
 """
 
 from __future__ import annotations
@@ -71,66 +70,80 @@ def known_defects(survey: Survey) -> Check:
 
 
 def compaction(survey: Survey) -> Check:
-    """Check that something compacts the history, by /metrics if possible and else by reads."""
-    metrics = [each for each in survey.latest_scrape.members.values() if each]
-    compacted = survey.compacted_revision
-    if compacted is None:
-        compacted = compacted_revision_in(metrics)
-    revision = max((status.header.revision for _, _, status in survey.answers()), default=None)
-    if compacted is None and revision is not None and survey.compaction_evidence:
-        return judge_by_reads(survey.compaction_evidence, revision)
-    if compacted is None or revision is None:
-        return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
-    compacted_at = max((each.last_compaction_unix_time or 0 for each in metrics), default=0)
-    compacted_at = compacted_at or _compacted_after(survey, compacted)
-    idle_since = compacted_at or _uncompacted_since(survey, compacted)
-    keys = max((each.keys or 0 for each in metrics), default=0)
-    if survey.compaction_evidence:
-        gap = survey.compaction_gap_seconds
+    """Check that something compacts the history.
+
+    The compacted revision usually comes from /metrics. Without it, only the operator can judge, because it
+    watches over time whether old revisions stay readable (`survey.compaction_evidence`).
+    """
+    head = max((status.header.revision for _, _, status in survey.answers()), default=None)
+    compacted_revision = survey.compacted_revision
+    if compacted_revision is None:
+        compacted_revision = compacted_revision_in(survey.latest_scrape.members.values())
+    if head is not None and compacted_revision is not None:
+        return _judge_compacted_revision(survey, compacted_revision, head)
+    if head is not None and survey.compaction_evidence:
+        return judge_by_reads(survey.compaction_evidence, head)
+    return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
+
+
+def _judge_compacted_revision(survey: Survey, compacted_revision: int, head: int) -> Check:
+    """Judge the length of the history, and for how long nothing was compacted."""
+    now = survey.latest_scrape.at
+    evidence = survey.compaction_evidence
+    never_compacted = compacted_revision <= 0
+    kept_revisions = head - max(compacted_revision, 0)
+    keys = max(
+        (each.keys or 0 for each in survey.latest_scrape.members.values() if each), default=0
+    )
+    compacted_at = _last_compaction_time(survey, compacted_revision)
+    idle_since = compacted_at or _oldest_start_time(survey, never_compacted=never_compacted)
+    if evidence:
         check = judge_by_metrics(
-            survey.compaction_evidence, revision, survey.latest_scrape.at, idle_since, keys, gap
+            evidence,
+            current_head=head,
+            now=now,
+            idle_since=idle_since,
+            keys=keys,
+            allowed_idle_seconds=survey.compaction_gap_seconds,
         )
     else:
-        idle = survey.latest_scrape.at - idle_since if idle_since else None
+        idle_seconds = now - idle_since if idle_since else None
         check = judge_history(
-            revision - max(compacted, 0), idle, never_compacted=compacted <= 0, keys=keys
+            kept_revisions, idle_seconds, never_compacted=never_compacted, keys=keys
         )
-    # The result stands if etcd was never compacted, or a compaction's time is known, or one was noticed
-    # (`saw_compaction`). Otherwise a long history does not pass, since nothing shows that a compactor
-    # still runs.
-    if (
-        compacted <= 0
-        or compacted_at
-        or (survey.compaction_evidence and survey.compaction_evidence.saw_compaction)
-    ):
+    saw_compaction = compacted_at is not None or (evidence is not None and evidence.saw_compaction)
+    if never_compacted or saw_compaction:
         return check
-    return unchecked_if_long_history(check, revision - compacted)
+    # etcd was compacted once, but nothing shows that the compactor still runs.
+    return unchecked_if_long_history(check, kept_revisions)
 
 
-def _compacted_after(survey: Survey, compacted: int) -> float:
-    """Return the time of the earlier scrape if there was a compaction after it; else 0."""
-    earlier = [each.compacted_revision for each in survey.earlier_scrape.members.values() if each]
-    return (
-        survey.earlier_scrape.at if max(filter(None, earlier), default=compacted) < compacted else 0
-    )
+def _last_compaction_time(survey: Survey, compacted_revision: int) -> float | None:
+    """Return the Unix time of the last compaction, or None if the /metrics do not show it."""
+    latest = [each for each in survey.latest_scrape.members.values() if each]
+    if reported := max((each.last_compaction_unix_time or 0 for each in latest), default=0):
+        return reported
+    # If the compacted revision has risen between two scrapes, the time of the first is near enough.
+    earlier = [each for each in survey.earlier_scrape.members.values() if each]
+    earlier_revisions = [each.compacted_revision for each in earlier if each.compacted_revision]
+    if earlier_revisions and max(earlier_revisions) < compacted_revision:
+        return survey.earlier_scrape.at or None
+    return None
 
 
-def _uncompacted_since(survey: Survey, compacted: int) -> float:
-    """Return a time since which nothing was compacted, for members that report no such time; 0 if unknown."""
-    # A restart forgets the time: then there was none since the oldest start. etcd 3.4 never reports it.
-    usable_metrics = (
-        survey.latest_scrape.members.get(member_id)
-        for member_id, _, status in survey.answers()
-        if compacted <= 0 or (parse_version(status.version) or ()) >= (3, 5)
-    )
-    return min(
-        (
-            each.process_start_unix_time
-            for each in usable_metrics
-            if each and each.process_start_unix_time
-        ),
-        default=0,
-    )
+def _oldest_start_time(survey: Survey, *, never_compacted: bool) -> float | None:
+    """Return the earliest start of a member that is known not to have compacted since, or None.
+
+    This is for members that report no time of a compaction. A restart resets that metric, so they have not
+    compacted since they started. etcd 3.4 lacks the metric, so it counts only if it was never compacted.
+    """
+    start_times = []
+    for member_id, _, status in survey.answers():
+        metrics = survey.latest_scrape.members.get(member_id)
+        would_report = (parse_version(status.version) or ()) >= (3, 5)
+        if (never_compacted or would_report) and metrics and metrics.process_start_unix_time:
+            start_times.append(metrics.process_start_unix_time)
+    return min(start_times, default=None)
 
 
 def voters(survey: Survey) -> Check:

@@ -1,14 +1,10 @@
-"""Measures the live data of a full etcd, so that the healer repeats no rescue that cannot help.
+"""Measures the live data of a full etcd, so that the operator repeats no rescue that cannot help.
 
-*Live data* is what a compaction and a defragmentation leave: the newest value of each key. A *count* reads
-every value, which can take minutes. So it is made only if a compaction could fill a disk, or once a rescue
-looks futile: by a quick sample, or because one has compacted without ending the outage. That is read from etcd
-itself, so other replicas and restarted ones do not repeat the rescue.
+A rescue compacts, defragments and disarms NOSPACE. It cannot make the file smaller than the live data: the
+newest value of each key, and the leases. If those fill the quota, it drops history and blocks members in vain.
 
-*Tickets* are the keys that a rescue deletes to take and release its lock under NOSPACE. Read at an old
-revision, they show whether a rescue was running then. A *rest* is the pause after costly reads.
-
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE.
+Counting the live data reads every value, which can take minutes. So the last count is kept, and is corrected
+for later deletions, which are cheap to estimate. Nothing else changes, because a full etcd accepts no puts.
 """
 
 from __future__ import annotations
@@ -17,6 +13,7 @@ import asyncio
 import math
 from collections import Counter
 from contextlib import aclosing
+from dataclasses import dataclass
 from fractions import Fraction
 
 from etcdmaint.api.conditions import Condition
@@ -38,25 +35,26 @@ from etcdmaint.storage.sampling.quick_sample import sample_quickly
 from etcdmaint.storage.scan import ALL_KEYS
 from etcdmaint.storage.usage import entry_file_bytes
 
-_REST = 10
-"""Counting reads every value, so it rests for this many times as long as it took."""
-_OUTDATED_BY = 0.1
-"""The rest ends once deletions leave this share of the bytes uncertain."""
-_PACKED = 0.98
+_PAUSE_FACTOR = 10
+"""To limit the load on etcd, costly reads are followed by a pause of this many times their duration."""
+_MAX_UNCERTAIN_SHARE = 0.1
+"""The pause after a count ends early once deletions leave more than this share of its bytes uncertain."""
+_IN_USE_AFTER_DEFRAG = 0.98
 """At least this share of a file is in use after its defragmentation."""
+_UNKNOWN_BYTES = 0
 
 
 def live_data_too_large(
     size: int, quota: int, *, leases: int = 0, sampled: bool = False
 ) -> Condition:
-    """Return the obstacle that `size` bytes of live data and `leases` are to a rescue.
+    """Return the condition which says that `size` bytes of live data, with the `leases`, prevent a rescue.
 
-    A size that is `sampled` is no reason to delete anything.
+    A `sampled` size is too uncertain to delete objects for, so the advice is then to measure it.
     """
     what = "live data needs"
     remedy = "delete objects"
-    # The leases take over a tenth of the size.
-    if 10 * leases * PACKED_LEASE_BYTES > size:
+    leases_take_over_a_tenth = 10 * leases * PACKED_LEASE_BYTES > size
+    if leases_take_over_a_tenth:
         what = f"{leases} leases and live data need"
         remedy = "revoke leases that are not needed"
     elif sampled:
@@ -70,32 +68,89 @@ def live_data_too_large(
     )
 
 
-class LiveDataMeter:
-    """Measures the live data of a cluster during one period of NOSPACE.
+@dataclass(slots=True, kw_only=True)
+class _Count:
+    """The result of reading every value at one revision. The defaults stand for "not counted yet"."""
 
-    `estimate` takes a quick sample, and `measure` counts. After a count, `_deletions` estimates which share of
-    it was deleted since, so that `_remaining` needs no new one. `size_if_too_large` returns 0 until
-    `_overhead` is learned from a file that a rescue has left.
-    The healer sets `defragmented` if its rescue left NOSPACE armed.
+    revision: int = 0
+    file_bytes: int = 0
+    """The predicted size of a defragmented file with these values."""
+    newest_put_revision: int = 0
+    values: ValueSizes | None = None
+    deletions: DeletionEstimator | None = None
+    deleted_share: float = 0.0
+    """The share of `file_bytes` that was deleted between `revision` and `deletions_checked_revision`."""
+    deletions_checked_revision: int = 0
+
+
+class LiveDataMeter:
+    """Measures the live data of a cluster during one period of NOSPACE. Its methods raise EtcdError.
+
+    `estimate` is quick, and `measure` reads every value. Both predict the size of a defragmented file.
+    `size_if_too_large` also calibrates that prediction against the file that a real rescue has left.
     """
 
     def __init__(self, clock: Clock, timeout: float) -> None:
         self.defragmented = False
-        """Whether this process has defragmented every member, and has not measured the result yet."""
+        """Set by the caller if its rescue has left NOSPACE armed, and cleared by `_calibrate`."""
         self.leases = 0
-        """Their number at the last measurement. They stay in a rescue, as live data does."""
+        """The number of leases when they were last counted."""
         self._clock = clock
         self._timeout = timeout
-        self._tickets: Tickets | None = None
-        self._overhead = 0.0
-        """The size of a defragmented file for each live byte; 0 while no rescue has shown it."""
-        # Of the last count: the live bytes in a defragmented file, its revision, and its newest put.
-        # `_deleted` is the share of those bytes that was gone by `_checked_revision`.
-        self._packed = self._revision = self._last_put = self._checked_revision = 0
-        self._deletions: DeletionEstimator | None = None
-        self._deleted = 0.0
-        self._values: ValueSizes | None = None
-        self._rest_until = self._check_at = -math.inf
+        self._count = _Count()
+        self._next_count_at = -math.inf
+        self._next_deletion_check_at = -math.inf
+        self._real_to_predicted_size: float | None = None
+        self._last_seen_tickets: Tickets | None = None
+
+    @property
+    def bytes_after_rescue(self) -> int:
+        """The predicted size of a defragmented file, by the last count less deletions; 0 without a count."""
+        return round(self._count.file_bytes * (1 - self._count.deleted_share)) + self._lease_bytes
+
+    @property
+    def _lease_bytes(self) -> int:
+        return self.leases * PACKED_LEASE_BYTES
+
+    async def estimate(self, member: MemberClient, keyspace: Keyspace) -> int:
+        """Return the live bytes by the last count, or else the lower bound of a quick sample; 0 if unknown.
+
+        No sample is taken if a rescue has compacted without ending the outage. Another rescue then looks
+        futile, so the caller has to `measure`.
+        """
+        if self._count.deletions is not None:
+            return await self._bytes_left_of_count(member)
+        if await _revision_compacted_by_rescue(member, self._timeout):
+            return _UNKNOWN_BYTES
+        return _as_known((await sample_quickly(member, keyspace)).size.least)
+
+    async def measure(self, member: MemberClient, compacted: int = 0) -> int:
+        """Return the predicted size of a defragmented file. Count anew, unless the pause after a count lasts.
+
+        If a rescue has `compacted` to a revision, measure at that one. Values that were deleted later stay in
+        the history, so the defragmentation cannot free them.
+        """
+        if compacted:
+            await self.count_values(member, compacted)
+            return _as_known(self._count.file_bytes + self._lease_bytes)
+        if self._clock.monotonic() >= self._next_count_at:
+            await self.count_values(member)
+        return await self._bytes_left_of_count(member)
+
+    def allow_recount(self) -> None:
+        """Have the next `measure` read every value, if the store has changed."""
+        self._next_count_at = -math.inf
+
+    async def counted_values(self) -> ValueSizes | None:
+        """Return the sizes of the values in the last count, if there was one, without asking etcd."""
+        return self._count.values
+
+    async def count_values(self, member: MemberClient, revision: int = 0) -> ValueSizes | None:
+        """Return the sizes of the values that are live at a revision, by default the newest."""
+        revision = revision or (await member.status(timeout=self._timeout)).header.revision
+        if revision != self._count.revision:
+            await self._read_every_value(member, revision)
+        return self._count.values
 
     async def size_if_too_large(
         self,
@@ -104,148 +159,117 @@ class LiveDataMeter:
         tickets: Tickets,
         max_quota_share: Fraction,
     ) -> int:
-        """Return the size that a rescue would leave if it is known to exceed a share of the quota, else 0.
+        """Return the size that a rescue would leave, if an earlier one shows it to exceed a share of the quota.
 
-        Raises EtcdError.
+        Otherwise return 0. `tickets` is the state of the lock that a rescue holds while it runs.
         """
-        limit = max_quota_share * (sizes.quota or math.inf)
-        if sizes.db_size <= limit:
+        max_bytes = max_quota_share * (sizes.quota or math.inf)
+        if sizes.db_size <= max_bytes:
             return 0
-        # The tickets have changed, so a rescue may have ended, and left a file to learn from.
-        if tickets != self._tickets:
-            await self._learn_overhead(member, sizes, tickets)
-            self._tickets = tickets
-        # By the last count, a rescue cannot help. Count again if the rest is over, as objects may have been
-        # deleted.
-        if self._overhead and await self._remaining(member) * self._overhead > limit:
+        rescue_may_have_ended = tickets != self._last_seen_tickets
+        if rescue_may_have_ended:
+            await self._calibrate(member, sizes, tickets)
+            self._last_seen_tickets = tickets
+        if not self._real_to_predicted_size:
+            return 0
+        if await self._bytes_left_of_count(member) * self._real_to_predicted_size > max_bytes:
+            # The deletions since the last count are only estimated, so confirm this by a new count.
             await self.measure(member)
-        size = round(self.bytes_after_rescue * self._overhead)
-        return size if size > limit else 0
+        size = round(self.bytes_after_rescue * self._real_to_predicted_size)
+        return size if size > max_bytes else 0
 
-    @property
-    def bytes_after_rescue(self) -> int:
-        """The size of a defragmented file by the last count; 0 without one."""
-        return round(self._packed * (1 - self._deleted)) + self.leases * PACKED_LEASE_BYTES
-
-    async def estimate(self, member: MemberClient, keyspace: Keyspace) -> int:
-        """Estimate the live bytes with a few requests. The result is at least 1, or 0 for "unknown".
-
-        It is unknown if a rescue has compacted already: it must then be measured. Otherwise it is the lower
-        end of a sample. Raises EtcdError.
-        """
-        if self._deletions is not None:
-            return await self._remaining(member)
-        if await self._compacted_by_rescue(member):
-            return 0
-        return max((await sample_quickly(member, keyspace)).size.least, 1)
-
-    async def counted_values(self) -> ValueSizes | None:
-        """Return the values of the last count, if there was one. A full etcd has gained none since."""
-        return self._values
-
-    async def count_values(self, member: MemberClient, revision: int = 0) -> ValueSizes | None:
-        """Return the values that are live at a revision, by default the newest. Raises EtcdError."""
-        revision = revision or (await member.status(timeout=self._timeout)).header.revision
-        if revision != self._revision:
-            await self._count(member, revision)
-        return self._values
-
-    async def measure(self, member: MemberClient, compacted: int = 0) -> int:
-        """Return the size of a file with only the live data and the leases. Raises EtcdError.
-
-        It reads every value, except during the rest after doing so.
-        With the revision to which a rescue has `compacted`, later deletions are ignored: they free nothing.
-        """
-        if compacted:
-            await self.count_values(member, compacted)
-            return max(self._packed + self.leases * PACKED_LEASE_BYTES, 1)
-        if self._clock.monotonic() >= self._rest_until:
-            await self.count_values(member)
-        return await self._remaining(member)
-
-    def allow_recount(self) -> None:
-        """Have the next `measure` read every value, if the store has changed."""
-        self._rest_until = -math.inf
-
-    async def _remaining(self, member: MemberClient) -> int:
-        """Return the last measurement, without what has been deleted since."""
-        began = self._clock.monotonic()
-        if self._deletions is not None and began >= self._check_at:
-            revision = (await member.status(timeout=self._timeout)).header.revision
-            if revision != self._checked_revision:
-                self._deleted, max_deleted = await self._deletions.shares(member)
-                self._checked_revision = revision
-                if max_deleted - self._deleted > _OUTDATED_BY:
-                    self.allow_recount()
-            # A lease without keys goes without a new revision.
-            self.leases = await count_leases(member, self._timeout)
-            self._check_at = self._after_rest(began)
-        return max(self.bytes_after_rescue, 1)
-
-    async def _compacted_by_rescue(self, member: MemberClient) -> int:
-        """Return the revision to which history is compacted if a finished rescue of this outage did that."""
-        compacted = await read_compacted(member, timeout=self._timeout)
-        tickets_at_compaction = await read_tickets(
-            member, timeout=self._timeout, revision=compacted
-        )
-        now = await read_tickets(member, timeout=self._timeout)
-        # Tickets are refilled after an outage, so the same `supply_revision` means the same outage.
-        finished = tickets_at_compaction.held and not now.held
-        return (
-            compacted
-            if finished and tickets_at_compaction.supply_revision == now.supply_revision
-            else 0
-        )
-
-    async def _learn_overhead(
-        self, member: MemberClient, sizes: MemberSizes, tickets: Tickets
-    ) -> None:
-        """Set `_overhead` from the file that a rescue has left, if nothing was written since."""
-        # A rescue is still running, or the file has too many free pages to be freshly defragmented.
-        if tickets.held or sizes.db_size_in_use < _PACKED * sizes.db_size:
+    async def _calibrate(self, member: MemberClient, sizes: MemberSizes, tickets: Tickets) -> None:
+        """If the file is as a finished rescue has left it, note the ratio of its size to the predicted one."""
+        rescue_is_running = tickets.held
+        looks_defragmented = sizes.db_size_in_use >= _IN_USE_AFTER_DEFRAG * sizes.db_size
+        if rescue_is_running or not looks_defragmented:
             return
-        max_overhead = math.inf
         if self.defragmented:
-            await self._count(member, await read_compacted(member, timeout=self._timeout))
+            compacted = await read_compacted(member, timeout=self._timeout)
+            await self._read_every_value(member, compacted)
+            max_ratio = math.inf
         else:
-            if not (compacted := await self._compacted_by_rescue(member)):
+            # Another replica, or this one before a restart, may have made a rescue.
+            compacted = await _revision_compacted_by_rescue(member, self._timeout)
+            if not compacted:
                 return
             await self.measure(member)
-            # Something was written after that compaction, so the file is not as the rescue left it.
-            if self._last_put > compacted:
+            was_written_since = self._count.newest_put_revision > compacted
+            if was_written_since:
                 return
             # That rescue may have stopped before it defragmented. Pages that a compaction has left half
-            # empty count as in use, so a file that is larger than its live data proves nothing.
-            max_overhead = self._overhead or 1.0
-        self._overhead = min(max_overhead, sizes.db_size / max(self.bytes_after_rescue, 1))
+            # empty count as in use, so a file that is larger than predicted proves nothing.
+            max_ratio = self._real_to_predicted_size or 1.0
+        ratio = sizes.db_size / max(self.bytes_after_rescue, 1)
+        self._real_to_predicted_size = min(max_ratio, ratio)
         self.defragmented = False
 
-    async def _count(self, member: MemberClient, revision: int) -> None:
-        """Count the live bytes at a revision."""
+    async def _bytes_left_of_count(self, member: MemberClient) -> int:
+        """Return `bytes_after_rescue`, after checking for new deletions if that is due."""
+        began = self._clock.monotonic()
+        deletions = self._count.deletions
+        if deletions is not None and began >= self._next_deletion_check_at:
+            revision = (await member.status(timeout=self._timeout)).header.revision
+            if revision != self._count.deletions_checked_revision:
+                likely_share, max_share = await deletions.shares(member)
+                self._count.deleted_share = likely_share
+                self._count.deletions_checked_revision = revision
+                if max_share - likely_share > _MAX_UNCERTAIN_SHARE:
+                    self.allow_recount()
+            # Count the leases in any case, because one without keys ends without a new revision.
+            self.leases = await count_leases(member, self._timeout)
+            self._next_deletion_check_at = self._end_of_pause(began)
+        return _as_known(self.bytes_after_rescue)
+
+    async def _read_every_value(self, member: MemberClient, revision: int) -> None:
+        """Replace the last count by one at this revision."""
         began = self._clock.monotonic()
         footprint = Footprint()
-        newest = 0
+        newest_put = 0
         deletions = DeletionEstimator((await member.status(timeout=self._timeout)).db_size_in_use)
         reader = RangeReader(member, low_memory=True)
-        sizes = Counter[int]()
+        size_counts = Counter[int]()
         async with aclosing(reader.read(*ALL_KEYS, revision)) as chunks:
             async for chunk in chunks:
                 footprint.add(chunk.entries)
                 deletions.add(chunk.entries)
-                sizes.update(map(entry_file_bytes, chunk.entries))
-                newest = max([newest, *(entry.mod_revision for entry in chunk.entries)])
+                size_counts.update(map(entry_file_bytes, chunk.entries))
+                newest_put = max([newest_put, *(entry.mod_revision for entry in chunk.entries)])
         for _ in footprint.pack():
-            await asyncio.sleep(0)
-        self._packed = footprint.estimate().likely
-        self._last_put = newest
-        self._revision = self._checked_revision = revision
-        self._deletions = deletions
-        self._deleted = 0.0
-        self._values = ValueSizes.from_size_counts(sizes.items())
+            await asyncio.sleep(0)  # let other tasks run between the steps of this computation
+        self._count = _Count(
+            revision=revision,
+            file_bytes=footprint.estimate().likely,
+            newest_put_revision=newest_put,
+            values=ValueSizes.from_size_counts(size_counts.items()),
+            deletions=deletions,
+            deletions_checked_revision=revision,
+        )
         self.leases = await count_leases(member, self._timeout)
-        self._rest_until = self._after_rest(began)
+        self._next_count_at = self._end_of_pause(began)
 
-    def _after_rest(self, began: float) -> float:
-        """Return when the rest ends that follows work from `began` until now."""
+    def _end_of_pause(self, began: float) -> float:
+        """Return when the pause ends that follows reads from `began` until now."""
         ended = self._clock.monotonic()
-        return ended + _REST * (ended - began)
+        return ended + _PAUSE_FACTOR * (ended - began)
+
+
+def _as_known(size: int) -> int:
+    """Return at least one byte, so that the size of an empty etcd is not taken for an unknown one."""
+    return max(size, _UNKNOWN_BYTES + 1)
+
+
+async def _revision_compacted_by_rescue(member: MemberClient, timeout: float) -> int:
+    """Return the compacted revision if a finished rescue of this outage has compacted to it, else 0.
+
+    A full etcd accepts no puts, so a rescue takes and releases its lock by deleting keys that were written in
+    advance, called tickets. If they show the lock as held at the compacted revision, a rescue chose that
+    revision. As this is read from etcd, other replicas and restarted ones learn of the rescue too.
+    """
+    compacted = await read_compacted(member, timeout=timeout)
+    tickets_then = await read_tickets(member, timeout=timeout, revision=compacted)
+    tickets_now = await read_tickets(member, timeout=timeout)
+    rescue_has_finished = tickets_then.held and not tickets_now.held
+    # New tickets are written after each outage, and `supply_revision` is the revision of that write.
+    is_same_outage = tickets_then.supply_revision == tickets_now.supply_revision
+    return compacted if rescue_has_finished and is_same_outage else 0

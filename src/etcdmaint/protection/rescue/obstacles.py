@@ -1,16 +1,14 @@
-"""Finds what would keep an automatic rescue from healing a cluster. The protector asks three times.
+"""Finds what would keep an automatic rescue from healing a full etcd.
 
-- `find_before_outage`, before an outage: an obstacle makes the condition Protected false.
-- `now`, under NOSPACE: an obstacle prevents the compaction.
-- `find_before_defrag`, after the compaction: an obstacle prevents the defragmentation.
+A rescue compacts all history, defragments every member and disarms NOSPACE. It cannot help if the live data
+(the newest value of each key) fills the quota. It does harm if a copy of the database fills a disk, or if a
+defragmentation takes so long that a liveness probe restarts the member. So the operator asks three times:
 
-Each judges the members as they would be after a compaction. A *turn* is one member's defragmentation.
+- `find_before_outage`, while etcd accepts writes: an obstacle makes the condition Protected false.
+- `find_before_compaction`, under NOSPACE: an obstacle prevents the compaction.
+- `find_before_defrag`, during the rescue: an obstacle prevents the defragmentation.
 
-A turn's *budget* is the time that liveness probes or `maxTurn` allow it. Protection is *on hold* while the raft
-log guard (`log_guard`) lets etcd fill, because more writes could exhaust a member's disk or memory.
-
-A *rescue* makes a full etcd accept writes again: it compacts, defragments and disarms NOSPACE. An *early
-compaction* is one that quota protection starts ahead of the regular one, because the quota is near.
+Each judges the members by the size that they would have after a compaction.
 """
 
 from __future__ import annotations
@@ -59,13 +57,13 @@ MeasureLiveBytes = Callable[[], Awaitable[int]]
 """Returns the size of a file with only the live data, or 0 if it is not known."""
 
 # Seconds for which liveness probes, past turns and metrics are used again; fewer with an obstacle or an alarm.
-_MAX_AGE = 300.0
-_MAX_AGE_WHEN_BLOCKED = 30.0
+_CACHE_SECONDS = 300.0
+_CACHE_SECONDS_IN_TROUBLE = 30.0
 # No liveness probe allows less, so a shorter defragmentation needs no request to the Kubernetes API.
-_SHORTEST_PROBE = 1.0
+_SHORTEST_PROBE_SECONDS = 1.0
 # A size that was computed must be this far above the limit: a defragmentation may pack it a little better.
-_UNCERTAINTY = 1.03
-# What the health check refuses for longer than an election or a restart takes.
+_SIZE_TOLERANCE = 1.03
+# Reasons of the health check that outlast an election or a restart. The others are no obstacle.
 _LASTING_REASONS = frozenset({"MemberNotStarted", "MembersDisagree", "DowngradeEnabled"})
 
 
@@ -74,18 +72,13 @@ class _Limits:
     """What limits the defragmentation of one member."""
 
     turns: Sequence[PastTurn]
+    """The recent defragmentations in the cluster. A turn is the defragmentation of one member."""
     probes: Probes
     metrics: MemberMetrics | None = None
 
 
 class RescueObstacles:
-    """Judges the cluster that the sampler has seen. Its methods raise EtcdError.
-
-    `find_before_compaction` first requires a known volume, and then asks the raft log guard, which may record a
-    hold in etcd.
-    Obstacles that do not depend on sizes come next, and last those of each member's size. `_blocked` says that
-    the last check of sizes found one, and makes the cached `_limits` expire sooner.
-    """
+    """Judges the cluster by the members' last statuses, which `sampler` keeps. Its methods raise EtcdError."""
 
     def __init__(
         self, deps: RunDependencies, sampler: ClusterSampler, log_guard: RaftLogGuard
@@ -94,9 +87,9 @@ class RescueObstacles:
         self._log_guard = log_guard
         self._sampler = sampler
         self._limits: dict[int, _Limits] = {}
-        self._read_for: tuple[Target, frozenset[AlarmKind]] | None = None
-        self._read_at = -math.inf
-        self._blocked = False
+        self._limits_read_for: tuple[Target, frozenset[AlarmKind]] | None = None
+        self._limits_read_at = -math.inf
+        self._last_size_check_failed = False
 
     async def find_before_outage(
         self,
@@ -115,54 +108,66 @@ class RescueObstacles:
         observation = self._sampler.observation
         has_estimate = True
 
-        async def size() -> int:
+        async def estimated_bytes() -> int:
             nonlocal has_estimate
-            has_estimate = bool(live_bytes := await estimate())
+            live_bytes = await estimate()
+            has_estimate = live_bytes > 0
+            # Without an estimate, assume next to no data. An obstacle that remains even then is certain.
             return max(live_bytes, 1)
 
-        obstacle = self._cluster_obstacle(target, observation.members) or await self._size_obstacle(
-            cluster, member, target, observation.voters, [size]
-        )
-        if not (obstacle or has_estimate):
+        obstacle = self._cluster_obstacle(target, observation.members)
+        if obstacle is None:
+            obstacle = await self._size_obstacle(
+                cluster, member, target, observation.voters, [estimated_bytes]
+            )
+        if obstacle is not None:
+            return replace(obstacle, message=f"A rescue cannot help: {obstacle.message}.")
+        if not has_estimate:
             why = "It is not known whether a rescue could help: no sample of the live data has finished."
             return Condition(None, "LiveDataUnknown", why)
-        return obstacle and replace(obstacle, message=f"A rescue cannot help: {obstacle.message}.")
+        return None
 
     async def find_before_compaction(
         self,
         cluster: ClusterClient,
         member: MemberClient,
         target: Target,
-        *live: MeasureLiveBytes,
+        *measurements: MeasureLiveBytes,
         max_quota_share: Fraction,
         counts: Sequence[CountValues],
     ) -> Condition | None:
         """Under NOSPACE: return why a rescue cannot heal the cluster, or None.
 
-        `live` return the size of the live data, each better than the one before and at a higher cost.
-        The next is asked only to confirm an obstacle.
-        `max_quota_share`: how much of the quota the live data may take.
-        `counts`: as for `why_disk_may_fill`. Without any, only the room for the defragmentation is checked.
+        `measurements` return the size of the live data, each more exactly than the one before and at a higher
+        cost. That size may take `max_quota_share` of the quota. `counts` return the sizes of the single values,
+        the cheapest first, to check that the pages which the compaction copies fit on the disks. Without any
+        `counts`, only the room for the defragmentation is checked.
         """
         if (unknown := unknown_sizes(target, self._sampler.observation)).volume:
             return Condition(
                 False, NotProtected.SIZE_UNKNOWN, f"Not rescued: {unknown.advice_when_full}."
             )
         timeout = self._deps.timing.rpc_timeout
+        # The guard keeps etcd full on purpose if more writes could make a member's raft log exhaust its disk
+        # or memory. It may record that decision in etcd.
         obstacle = await self._log_guard.check_when_full(
             cluster,
             member,
             target,
-            live,
+            measurements,
             timeout=timeout,
             takes_over=True,
         )
         # If no member is full, the alarm only has to be disarmed.
-        if obstacle is None and (full := self._full_members):
-            obstacle = self._cluster_obstacle(target, full) or await self._rescue_obstacle(
-                cluster, member, target, live, max_quota_share, counts
-            )
-        return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
+        if obstacle is None and (full_members := self._full_members):
+            obstacle = self._cluster_obstacle(target, full_members)
+            if obstacle is None:
+                obstacle = await self._size_or_disk_obstacle(
+                    cluster, member, target, measurements, max_quota_share, counts
+                )
+        if obstacle is None:
+            return None
+        return replace(obstacle, message=f"Not rescued: {obstacle.message}.")
 
     async def find_before_defrag(
         self,
@@ -185,23 +190,24 @@ class RescueObstacles:
         members = self._sampler.observation.members
         return [each for each in members if each.id in sizes and _is_full(sizes[each.id])]
 
-    async def _rescue_obstacle(
+    async def _size_or_disk_obstacle(
         self,
         cluster: ClusterClient,
         member: MemberClient,
         target: Target,
-        live: Sequence[MeasureLiveBytes],
+        measurements: Sequence[MeasureLiveBytes],
         max_quota_share: Fraction,
         counts: Sequence[CountValues],
     ) -> Condition | None:
         """Return an obstacle to the compaction or to the defragmentation. Each must fit the disk by itself."""
-        await self._read_limits(cluster, member, target, self._full_members)
+        await self._refresh_limits(cluster, member, target, self._full_members)
         metrics = {member_id: each.metrics for member_id, each in self._limits.items()}
         observation = replace(self._sampler.observation, metrics=metrics)
         if await why_disk_may_fill(target, observation):
-            live = live[-1:]  # the values have to be counted anyway
+            # Only reading every value can show that the compaction fits, so skip the cheaper measurements.
+            measurements = measurements[-1:]
         if obstacle := await self._size_obstacle(
-            cluster, member, target, self._full_members, live, max_quota_share
+            cluster, member, target, self._full_members, measurements, max_quota_share
         ):
             return obstacle
         lacking = await why_disk_may_fill(target, observation, *counts) if counts else ""
@@ -212,7 +218,7 @@ class RescueObstacles:
         observation = self._sampler.observation
         if AlarmKind.CORRUPT in self._sampler.alarms:
             return Condition(False, NotProtected.CORRUPT, "the CORRUPT alarm is armed")
-        # A voter that has answered (`voter_statuses`) runs a release that can lose data in a defragmentation.
+        # Some etcd releases can lose data in a defragmentation.
         if unsafe := refused_releases(status.version for _, status in observation.voter_statuses()):
             why = f"it will not defragment {next(iter(unsafe.values()))}"
             return Condition(False, UnsafeEtcdVersion.reason, why)
@@ -238,67 +244,86 @@ class RescueObstacles:
         member: MemberClient,
         target: Target,
         members: Sequence[Member],
-        live: Sequence[MeasureLiveBytes],
+        measurements: Sequence[MeasureLiveBytes],
         max_quota_share: Fraction = HEADROOM_LIMIT,
     ) -> Condition | None:
-        """Return an obstacle that remains after a compaction.
+        """Return why one of these members could not be healed even after a compaction, or None.
 
-        The bytes in use include history and half-empty pages. Live data is measured only if they are too many.
+        Measuring the live data is costly. So the members are first judged by dbSizeInUse, which is an upper
+        bound because it includes the history. Each measurement is made only if there still is an obstacle.
         """
         members = [each for each in members if each.id in self._sampler.sizes]
-        await self._read_limits(cluster, member, target, members)
+        await self._refresh_limits(cluster, member, target, members)
 
-        def first_obstacle(size: float) -> Condition | None:
-            obstacles = (
-                self._member_obstacle(target, each, size, max_quota_share) for each in members
-            )
-            return next(filter(None, obstacles), None)
+        def first_obstacle(live_bytes: int | None) -> Condition | None:
+            for each in members:
+                if found := self._member_obstacle(target, each, live_bytes, max_quota_share):
+                    return found
+            return None
 
-        obstacle = first_obstacle(math.inf)
-        for measure in live:
-            if obstacle is not None and (size := await measure()):
-                obstacle = first_obstacle(size)
-        self._blocked = obstacle is not None
+        obstacle = first_obstacle(live_bytes=None)
+        for measure in measurements:
+            if obstacle is None:
+                break
+            if measured_bytes := await measure():
+                obstacle = first_obstacle(measured_bytes)
+        self._last_size_check_failed = obstacle is not None
         return obstacle
 
     def _member_obstacle(
-        self, target: Target, member: Member, live: float, max_quota_share: Fraction
+        self, target: Target, member: Member, live_bytes: int | None, max_quota_share: Fraction
     ) -> Condition | None:
-        """Return why a full member with `live` bytes of live data could not be healed, or None.
+        """Return why a full member could not be healed, or None. `live_bytes` is None if not measured.
 
         The data may exceed `max_quota_share` of the quota, its copy may not fit on the disk, or its
-        turn may take too long.
+        defragmentation may take too long.
         """
         sizes = self._sampler.sizes[member.id]
-        limits = self._limits[member.id]
+        metrics = self._limits[member.id].metrics
         quota = sizes.quota or 0
-        in_use = int(min(sizes.db_size_in_use, live))
+        in_use = sizes.db_size_in_use
+        if live_bytes is not None:
+            in_use = int(min(in_use, live_bytes))
         # Under NOSPACE, a close case is worth an attempt. Before, it must not be reported as protected.
-        tolerance = _UNCERTAINTY if self._sampler.alarms else 1.0
+        tolerance = _SIZE_TOLERANCE if self._sampler.alarms else 1.0
         if quota and in_use > tolerance * max_quota_share * quota:
             return live_data_too_large(in_use, quota, sampled=not self._sampler.alarms)
         status = self._sampler.observation.status(member.id)
-        full = MemberSizes(max(sizes.db_size, quota), in_use, quota)
-        if lacking := why_copy_does_not_fit(target, status, limits.metrics, full, urgent=True):
-            return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")
-        field = target.setting_names.max_turn
-        probes = limits.probes
-        # Under NOSPACE, only the earlier restarts count that a liveness probe or a stated limit explains.
-        turns = [
-            each for each in limits.turns if counts_when_full(each, probes, target.controllers)
-        ]
-        prediction = predict(member.id, in_use, (), turns)
-        stated = budget_of(probes, target.max_turn, field)
-        # A stated time limit does not keep the kubelet from restarting the member.
-        for budget, restart in (
-            (stated, last_restart_of(member.id, turns)),
-            (budget_of(probes, None, field), None),
-        ):
-            if refused := why_turn_is_refused(prediction, budget, restart, field):
-                return Condition(False, refused[0], f"member {member}: {refused[1]}")
-        return None
+        when_full = MemberSizes(
+            db_size=max(sizes.db_size, quota), db_size_in_use=in_use, quota=quota
+        )
+        if shortage := why_copy_does_not_fit(target, status, metrics, when_full, urgent=True):
+            return Condition(False, NoDiskSpace.reason, f"member {member}: {shortage}")
+        return self._duration_obstacle(target, member, in_use)
 
-    async def _read_limits(
+    def _duration_obstacle(self, target: Target, member: Member, in_use: int) -> Condition | None:
+        """Return why defragmenting `in_use` bytes would block a member for too long, or None.
+
+        The predicted duration is checked twice. It must fit the user's `maxTurn`, if that is set, and must
+        not repeat a defragmentation in which the member was restarted. It must also fit the liveness
+        probes, because a generous `maxTurn` does not keep the kubelet from restarting the member.
+        """
+        limits = self._limits[member.id]
+        setting_name = target.setting_names.max_turn
+        # Refusing leaves etcd read-only, so ignore past restarts that no probe or stated limit explains.
+        turns = [
+            each
+            for each in limits.turns
+            if counts_when_full(each, limits.probes, target.controllers)
+        ]
+        prediction = predict(member.id, in_use, run=(), history=turns)
+        stated_limit = budget_of(limits.probes, max_turn=target.max_turn, field=setting_name)
+        last_restart = last_restart_of(member.id, turns)
+        refusal = why_turn_is_refused(prediction, stated_limit, last_restart, field=setting_name)
+        if refusal is None:
+            probe_limit = budget_of(limits.probes, max_turn=None, field=setting_name)
+            refusal = why_turn_is_refused(prediction, probe_limit, restart=None, field=setting_name)
+        if refusal is None:
+            return None
+        reason, message = refusal
+        return Condition(False, reason, f"member {member}: {message}")
+
+    async def _refresh_limits(
         self,
         cluster: ClusterClient,
         client: MemberClient,
@@ -308,22 +333,20 @@ class RescueObstacles:
         """Read the past turns, and each member's liveness probes and metrics, unless they are recent."""
         clock = self._deps.clock
         timing = self._deps.timing
-        max_age = _MAX_AGE_WHEN_BLOCKED if self._blocked or self._sampler.alarms else _MAX_AGE
-        is_cached = (target, self._sampler.alarms) == self._read_for and all(
+        is_in_trouble = self._last_size_check_failed or self._sampler.alarms
+        max_age = _CACHE_SECONDS_IN_TROUBLE if is_in_trouble else _CACHE_SECONDS
+        is_cached = (target, self._sampler.alarms) == self._limits_read_for and all(
             each.id in self._limits for each in members
         )
-        if is_cached and clock.monotonic() - self._read_at < max_age:
+        if is_cached and clock.monotonic() - self._limits_read_at < max_age:
             return
         turns = recent_turns(await read_turns(client, timeout=timing.rpc_timeout), clock.now())
 
         async def read(member: Member) -> _Limits:
             limits = _Limits(turns, Probes())
             in_use = self._sampler.sizes[member.id].db_size_in_use
-            # `DURATION_SAFETY_FACTOR` is the safety factor on a predicted duration.
-            if (
-                DURATION_SAFETY_FACTOR * predict(member.id, in_use, (), turns).seconds
-                > _SHORTEST_PROBE
-            ):
+            prediction = predict(member.id, in_use, run=(), history=turns)
+            if DURATION_SAFETY_FACTOR * prediction.seconds > _SHORTEST_PROBE_SECONDS:
                 probes = await self._deps.environment.probes(target, cluster, member)
                 limits = replace(limits, probes=probes)
             if disk_of(target, self._sampler.observation.status(member.id)):
@@ -333,8 +356,8 @@ class RescueObstacles:
 
         limits = await asyncio.gather(*map(read, members))
         self._limits = {member.id: each for member, each in zip(members, limits, strict=True)}
-        self._read_for = target, self._sampler.alarms
-        self._read_at = clock.monotonic()
+        self._limits_read_for = target, self._sampler.alarms
+        self._limits_read_at = clock.monotonic()
 
 
 def _is_full(sizes: MemberSizes) -> bool:

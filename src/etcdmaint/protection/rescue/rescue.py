@@ -1,17 +1,16 @@
-"""Makes a full etcd accept writes again, for `etcdmaint rescue` and for quota protection.
+"""Makes a full etcd accept writes again, for `etcdmaint rescue` and for the operator.
 
-It compacts history, defragments every member and disarms the alarm. Compaction comes first because a
+A rescue compacts history, defragments every member and disarms NOSPACE. Compaction comes first because a
 defragmentation copies all that is in use, and a copy that fills the disk stops the member. It is left out
-only where defragmenting alone is known to fit and to be enough. After an interruption it can begin again,
-and it does so by itself while members come and go.
+only where defragmenting alone is known to fit and to be enough.
 
-A *run* (`Runner`) is one pass over the members, which defragments them and then tries to disarm NOSPACE. A
-rescue may need several. *Tickets* are keys that were written in advance, and serve as the lock while etcd
-refuses writes. A *brake* stops the client that has filled etcd from creating more objects.
+A liveness probe can restart the members of a full etcd at any time. So a rescue consists of attempts, which
+are repeated while members come and go (`member_changes.py` decides for how long). Each attempt skips what the
+earlier ones have done. It leaves the defragmenting and disarming to runs: a run (`Runner`) is one pass over
+the members, as in `etcdmaint defrag`.
 
-A liveness probe can restart the members of a full etcd at any time. `MemberPresence` remembers which
-have answered, gone or come back. Once history is compacted, `RescueCompaction` (`_compaction`)
-remembers to which `revision`, and which members are `compacted_member_ids`.
+`Rescue` has the read-only `preview` first, then `carry_out`, the attempt and its steps, and last the helpers
+that start runs and ask the members.
 """
 
 from __future__ import annotations
@@ -59,7 +58,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.checks.availability import ArmedAlarm
 from etcdmaint.health.consistency import MembersDiffer
-from etcdmaint.health.defragmenting import DEFRAGMENTING, may_be_blocked
+from etcdmaint.health.defragmenting import may_be_blocked
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.disk import Disk, disk_of
 from etcdmaint.health.room.fit import disk_need, largest_copy, wal_of_history
@@ -71,11 +70,11 @@ from etcdmaint.protection.rescue.history_cut import (
     ProgressReporter,
     RescueCompaction,
 )
-from etcdmaint.quantities import format_duration
+from etcdmaint.protection.rescue.member_changes import WaitForMembers
 
 # A file with a smaller share of free pages is not worth a defragmentation.
-_FREE_SHARE = Fraction(1, 10)
-# More revisions than the ticket deletions of a few rescues add to the history.
+_MIN_FREE_SHARE = Fraction(1, 10)
+# Taking and releasing the lock deletes keys. A few rescues add fewer revisions than this to the history.
 _REVISIONS_OF_TICKETS = 50
 # The endings of an attempt that a member can cause by going or coming back.
 _TRANSIENT_ENDINGS = frozenset({RunOutcome.DEFERRED, RunOutcome.FAILED, RunOutcome.ALARM_LEFT})
@@ -85,31 +84,27 @@ _T = TypeVar("_T")
 
 @dataclass(frozen=True, slots=True)
 class RescuePreview:
-    """What `Rescue.look` has found, before anything is changed.
-
-    - `rows`: the members, as a dry run sees them. `members_with_nospace`: those whose NOSPACE alarm is armed.
-    - `lock_holder`: who has the cluster's lock, which is to be broken.
-    - `head_revision`: the newest revision. History is compacted to `compacted_revision`.
-    - `live_keys`: the keys, which keep their newest revision; 0 if not counted.
-    - `is_compaction_unpublished`: the other compactors do not know of `compacted_revision`, the last step of an
-      earlier rescue.
-    - `unsafe_versions`: the members' releases that may not be defragmented.
-    - `has_enough_tickets`: there are enough tickets. `is_protection_on_hold`: quota protection leaves
-      etcd full on purpose, because more writes could make a member's raft log exhaust its disk or memory.
-    - `warnings`: what the defragmentations would note, if the rescue `collects_warnings`.
-    """
+    """What `Rescue.preview` has found, before anything is changed."""
 
     rows: tuple[MemberRow, ...] = ()
+    """The members, as a dry run sees them."""
     members_with_nospace: tuple[str, ...] = ()
     lock_holder: str = ""
+    """Who holds the cluster's lock, which the rescue is going to break."""
     head_revision: int = 0
     compacted_revision: int = 0
     live_keys: int = 0
+    """0 if counting them took too long."""
     is_compaction_unpublished: bool = False
+    """Whether other compactors have yet to be told of `compacted_revision`, which is a rescue's last step."""
     unsafe_versions: tuple[str, ...] = ()
+    """The members' etcd releases that may not be defragmented."""
     has_enough_tickets: bool = False
+    """Whether enough of the keys are left that serve as the lock of a full etcd (see `Rescue.tickets`)."""
     warnings: tuple[str, ...] = ()
+    """What the defragmentations would warn of, if the rescue `collects_warnings`."""
     is_protection_on_hold: bool = False
+    """Whether the operator leaves etcd full, because more writes could exhaust a member's disk or memory."""
 
     def drops_history(self, limit: Fraction = HEADROOM_LIMIT) -> bool:
         """Whether the rescue of this full etcd has to compact, if files may take `limit` of their quota."""
@@ -129,7 +124,7 @@ class RescueOutcome:
     compacted_revision: int = 0
     unsafe_versions: tuple[str, ...] = ()
     brake_outcome: BrakeOutcome | None = None
-    """What became of the brake, if one was to be set."""
+    """What became of `Rescue.brake`, which stops the client that has filled etcd, if one was to be set."""
 
     @property
     def disarmed(self) -> bool:
@@ -144,7 +139,7 @@ class RescueOutcome:
     @property
     def notes_on_down_members(self) -> list[str]:
         """The notes of the last run on members that were down."""
-        return _left_out(self.runs)
+        return _notes_on_down_members(self.runs)
 
     @property
     def has_cut_off_member(self) -> bool:
@@ -154,43 +149,44 @@ class RescueOutcome:
 
 @dataclass(slots=True)
 class Rescue:
-    """One rescue: call `preview`, ask the person, then call `carry_out`. Quota protection calls only the last.
+    """One rescue: call `preview`, ask the person, then call `carry_out`. The operator calls only the last.
 
-    `carry_out` repeats *attempts* (`_heal`), each of which may start several runs. `_runs`, `_compaction` and
-    `_finished` last across attempts, so that a later one skips what is done. `history` reads, compacts and
-    publishes revisions, and `reporter` prints or logs the progress.
-
-    `preview` here is the read-only check. `deps.environment.look` reads the cluster's current settings.
+    Its steps raise RunOver to end the rescue early, and `carry_out` turns that into a `RescueOutcome`.
     """
 
     deps: RunDependencies
-    """Its request has the rule of the first run."""
+    """What each run gets, with changes to the `request`. `environment.look` reads the current settings."""
     _: KW_ONLY
     history: HistoryCompactor
+    """Compacts, and tells other compactors of the compacted revision."""
     reporter: ProgressReporter
     break_lock: bool = False
     connect: Connect = ClusterClient.connect
     tickets: TicketLock | None = None
-    """The first run takes a ticket, which is held until the rescue ends."""
+    """The lock. A full etcd refuses puts, so it works by deleting keys that were written in advance (tickets).
+    The first run takes it, and it is held until the rescue ends."""
     collects_warnings: bool = False
     """Whether `preview` takes another dry run, for the warnings that a person needs before the question."""
     brake: LateBrake | None = None
-    """It is set as soon as NOSPACE is disarmed. As it stops the writer, etcd needs less free space then: files
-    may take `brake.limit` of the quota, which can be more than the usual 90 %."""
+    """Stops the client that has filled etcd from creating objects. It is set once NOSPACE is disarmed.
+    etcd then needs less free space, so files may take `brake.max_quota_share` of the quota instead of 90 %."""
     before_defrag: Callable[[ClusterClient, MemberClient, int], Awaitable[None]] | None = None
-    """It gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
+    """Gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
     on_wait: Callable[[], None] = lambda: None
-    """It is called before the rescue waits for members that come and go."""
+    """Called before the rescue waits for members that come and go."""
     without_alarm: bool = False
     """Whether to compact and defragment also if NOSPACE is not armed, or could be disarmed without that."""
     before_compaction: Callable[[ClusterClient], Awaitable[None]] | None = None
-    """It is called right before history is dropped, and raises RunOver if that is not safe."""
-    _braked: BrakeOutcome | None = field(default=None, init=False)
+    """Called right before history is dropped, and raises RunOver if that is not safe."""
+    _brake_outcome: BrakeOutcome | None = field(default=None, init=False)
     _runs: list[RunResult] = field(default_factory=list, init=False)
-    _unsafe: dict[str, str] = field(default_factory=dict, init=False)
+    _unsafe_releases: dict[str, str] = field(default_factory=dict, init=False)
+    """The members' etcd releases that can lose data in a defragmentation, each with its defect."""
     _presence: MemberPresence = field(init=False)
+    """Which members have answered, gone or come back."""
     _compaction: RescueCompaction = field(init=False)
-    _finished: set[int] = field(default_factory=set, init=False)
+    """Its `revision` is 0 until the compaction has begun. It also knows which members have compacted."""
+    _finished_member_ids: set[int] = field(default_factory=set, init=False)
     """The members that were defragmented, or did not need it, since history was dropped."""
 
     def __post_init__(self) -> None:
@@ -222,22 +218,24 @@ class Rescue:
             self.deps.timing.dial_timeout, None, self.connect
         ) as connection:
             return await self._retry_while_members_change(
-                partial(self._look, connection), connection
+                partial(self._read_preview, connection), connection
             )
 
-    async def _look(self, connection: ClusterConnection) -> RescuePreview:
+    async def _read_preview(self, connection: ClusterConnection) -> RescuePreview:
         rows = await self._dry_run(defragment=False)
         await connection.connect(await self.deps.environment.look())
-        full = await self._members_with_nospace(connection)
+        full_members = await self._members_with_nospace(connection)
         client = connection.client()
         tickets = await self._tickets.read(client)
-        is_due = bool(full) or self.without_alarm
-        holder = (await self._holder(client) or self._tickets.holder(tickets)) if is_due else ""
+        is_due = bool(full_members) or self.without_alarm
+        holder = ""
+        if is_due:
+            holder = await self._describe_lock_holder(client) or self._tickets.holder(tickets)
         if holder and not self.break_lock:
             raise RunOver(RunOutcome.HELD, LockHeld.reason, f"the cluster is held by {holder}")
         if self.without_alarm:
-            await self._require_defragmentation(connection, is_full=bool(full))
-        elif full:
+            await self._require_defragmentation(connection, is_full=bool(full_members))
+        elif full_members:
             rows = await self._plan_without_compaction(connection) or rows
         compacted = await self.history.compacted(client)
         timeout = self.deps.timing.rpc_timeout
@@ -247,14 +245,14 @@ class Rescue:
             keys = await client.range(b"\0", b"\0", count_only=True, timeout=timeout)
         return RescuePreview(
             rows=rows,
-            members_with_nospace=full,
+            members_with_nospace=full_members,
             lock_holder=holder,
             head_revision=keys.header.revision,
             compacted_revision=compacted,
             live_keys=keys.count,
             is_compaction_unpublished=not await self.history.is_told(client, compacted),
-            unsafe_versions=tuple(self._unsafe),
-            is_protection_on_hold=bool(full) and tickets.hold_is_recorded,
+            unsafe_versions=tuple(self._unsafe_releases),
+            is_protection_on_hold=bool(full_members) and tickets.hold_is_recorded,
             has_enough_tickets=self._tickets.has_enough_tickets(tickets),
             warnings=await self._warnings() if is_due and self.collects_warnings else (),
         )
@@ -269,13 +267,13 @@ class Rescue:
         await self._read_versions(connection)
         if is_full:
             return
-        if self._unsafe:
+        if self._unsafe_releases:
             raise RunOver(
-                RunOutcome.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(self._unsafe.values())
+                RunOutcome.UNSAFE,
+                UnsafeEtcdVersion.reason,
+                "; ".join(self._unsafe_releases.values()),
             )
-        planned = await self._run(
-            dry_run=True, wait_limit_seconds=0.0, defragment=True, rule=DefragRule(all=True)
-        )
+        planned = await self._dry_run_over_all_members()
         if planned.ending is not RunOutcome.DONE:
             raise planned.as_error()
         if not all(row.quota_bytes or row.role is MemberRole.LEARNER for row in planned.state.rows):
@@ -289,9 +287,7 @@ class Rescue:
 
     async def _warnings(self) -> tuple[str, ...]:
         """Return the notes of a dry run over all members, except those about the alarm."""
-        dry_run = await self._run(
-            dry_run=True, wait_limit_seconds=0.0, defragment=True, rule=DefragRule(all=True)
-        )
+        dry_run = await self._dry_run_over_all_members()
         notes = [note for note in dry_run.state.notes if note.reason not in ABOUT_ALARM]
         if self.without_alarm:
             # `before_compaction` counts the live data, and refuses if a disk lacks room.
@@ -312,25 +308,25 @@ class Rescue:
         ) as connection:
             try:
                 await connection.connect(await self.deps.environment.look())
-                return await self._heal_and_release(connection, grace_seconds)
+                return await self._attempt_and_release_lock(connection, grace_seconds)
             except RunOver as stopped:
-                return self._ended(stopped.ending, stopped.reason, str(stopped))
+                return self._outcome(stopped.ending, stopped.reason, str(stopped))
             except MembersDiffer as error:
-                return self._ended(RunOutcome.DEFERRED, error.reason, str(error))
+                return self._outcome(RunOutcome.DEFERRED, error.reason, str(error))
             except LockLost as lost:
-                return self._ended(RunOutcome.HELD, lost.reason, str(lost))
+                return self._outcome(RunOutcome.HELD, lost.reason, str(lost))
 
     def outcome_after_error(self, error: EtcdError) -> RescueOutcome:
         """Return what was done before `carry_out` raised this error."""
-        return self._ended(RunOutcome.FAILED, error.reason, str(error))
+        return self._outcome(RunOutcome.FAILED, error.reason, str(error))
 
-    async def _heal_and_release(
+    async def _attempt_and_release_lock(
         self, connection: ClusterConnection, grace_seconds: float
     ) -> RescueOutcome:
-        """Run the attempts, and then release the ticket. After a cancellation, let it run out instead."""
+        """Run the attempts, and then release the lock. After a cancellation, let the lock expire instead."""
         try:
             return await self._retry_while_members_change(
-                partial(self._heal, connection, grace_seconds), connection
+                partial(self._attempt, connection, grace_seconds), connection
             )
         except BaseException as error:
             if not isinstance(error, EtcdmaintError):
@@ -340,7 +336,7 @@ class Rescue:
             if self._tickets.held:
                 retry = Retry(self.deps.clock, self.deps.timing)
                 with suppress(EtcdError):
-                    # Each attempt asks another member.
+                    # Each retry asks another member.
                     await retry(lambda: self._tickets.release_once(connection.client()))
 
     async def _retry_while_members_change(
@@ -352,59 +348,54 @@ class Rescue:
         for `timing.settle_limit`.
         """
         clock = self.deps.clock
-        timing = self.deps.timing
-        presence = self._presence
-        started_at = advanced_at = clock.monotonic()
-        logged_reason = ""
-        # A member that restarts may be away at the start. An automatic rescue is repeated anyway.
-        wait_for_unseen = min(timing.absence_limit, self.deps.request.wait_limit_seconds or 0.0)
+        wait = WaitForMembers(self.deps, self._presence)
+        reported_reason = ""
         while True:
             began = clock.monotonic()
-            progress = len(self._compaction.compacted_member_ids) + len(self._finished)
+            steps_before = self._completed_member_steps
             try:
                 return await attempt()
             except (RunOver, EtcdError) as failure:
-                is_lasting = (
-                    isinstance(failure, RunOver) and failure.ending not in _TRANSIENT_ENDINGS
-                )
-                # `blocked_by_backup`: a member has never answered and streams a backup, which can block it for
-                # ever.
-                is_lasting |= failure.reason == PAUSED or bool(presence.blocked_by_backup)
-                full = any(
-                    "NOSPACE" in "".join(each.errors) for each in presence.last_statuses.values()
-                )
-                # Give up if waiting cannot help, or another attempt would take a member down. Also if there is
-                # no outage to end: no member reports NOSPACE, and this rescue has not disarmed it.
-                if is_lasting or self.would_harm_a_member or not (full or _disarmed(self._runs)):
+                if not self._may_retry_after(failure):
                     raise
                 silent: dict[int, EtcdError] = {}
                 with suppress(EtcdError):
                     await connection.connect(await self.deps.environment.look())
                     silent = await self._ask_members(connection)
                 now = clock.monotonic()
-                if len(self._compaction.compacted_member_ids) + len(self._finished) > progress:
-                    advanced_at = now
-                # Retry only if a member has recently gone or come back, or one that never answered may still
-                # come.
-                unsettled = presence.changed_at >= began - timing.absence_limit
-                awaited = presence.has_unseen_member and now - started_at < wait_for_unseen
-                if not (unsettled or awaited) or now - advanced_at > timing.settle_limit:
+                if self._completed_member_steps > steps_before:
+                    wait.note_progress(now)
+                if not wait.should_retry(began, now):
                     raise
-                if failure.reason != logged_reason:
-                    logged_reason = failure.reason
-                    limit = "" if unsettled else f" up to {format_duration(wait_for_unseen)}"
-                    why = f", since a member may be restarting: {failure}"
-                    if logged_reason == DEFRAGMENTING:
-                        why = f": {failure}"
-                    self.reporter.say(f"waiting{limit}{why}")
+                if failure.reason != reported_reason:
+                    reported_reason = failure.reason
+                    self.reporter.say(wait.describe(failure.reason, failure, began))
                     # A member whose call times out may be defragmenting, even if no /metrics show that.
-                    if awaited and silent and not any(map(may_be_blocked, silent.values())):
+                    may_defragment = any(map(may_be_blocked, silent.values()))
+                    if wait.awaits_first_answer(now) and silent and not may_defragment:
                         self._offer_to_go_on(connection)
             self.on_wait()
-            if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
+            if await wait_for_event(clock, 2 * self.deps.timing.queue_interval, self.deps.stop):
                 raise RunOver(
                     RunOutcome.STOPPED, StopRequested.reason, "stopped while a member is away"
                 )
+
+    @property
+    def _completed_member_steps(self) -> int:
+        """The members that have compacted, plus those that are finished. It grows with any progress."""
+        return len(self._compaction.compacted_member_ids) + len(self._finished_member_ids)
+
+    def _may_retry_after(self, failure: RunOver | EtcdError) -> bool:
+        """Whether waiting could help, another attempt is safe, and there is an outage to end."""
+        if isinstance(failure, RunOver) and failure.ending not in _TRANSIENT_ENDINGS:
+            return False
+        # A member that has never answered and streams a backup can stay blocked for ever.
+        if failure.reason == PAUSED or self._presence.blocked_by_backup:
+            return False
+        if self.would_harm_a_member:
+            return False
+        reports_nospace = any("NOSPACE" in "".join(each.errors) for each in self.statuses)
+        return reports_nospace or _disarmed(self._runs)
 
     def _offer_to_go_on(self, connection: ClusterConnection) -> None:
         """Say how to go on without the members that have never answered, if the others are a majority."""
@@ -423,7 +414,7 @@ class Rescue:
     def would_harm_a_member(self) -> bool:
         """Whether a member has failed in a way that another attempt would repeat, and that takes it down.
 
-        That is if its defragmentation (its *turn*) is what restarts it, or has filled its disk.
+        That is so if its defragmentation is what restarts it, or has filled its disk.
         """
         return any(
             (row.reason == "MemberRestarted" and self._presence.is_harmed_by_turn(row.member_id))
@@ -432,57 +423,70 @@ class Rescue:
             for row in run.state.rows
         )
 
-    async def _is_full(self, connection: ClusterConnection) -> bool:
+    async def _is_still_full(self, connection: ClusterConnection) -> bool:
         """Whether NOSPACE is armed, and not anew by writes that this rescue has allowed."""
         return bool(await self._members_with_nospace(connection)) and not _allowed_writes(
             self._runs
         )
 
-    async def _heal(self, connection: ClusterConnection, grace_seconds: float) -> RescueOutcome:
+    async def _attempt(self, connection: ClusterConnection, grace_seconds: float) -> RescueOutcome:
         """Make one attempt, skipping what earlier attempts have done.
 
-        1. Try to disarm NOSPACE without dropping history, by defragmenting alone or at once.
-        2. If etcd is still full, compact and defragment.
-        3. Check that the alarm is gone, and publish the compacted revision to the other compactors.
-
-        A result that is returned is final. After a RunOver or an EtcdError, another attempt may follow.
+        An outcome that is returned is final. After a RunOver or an EtcdError, another attempt may follow.
         """
-        if self.without_alarm:
-            if not self._compaction.revision:
+        if not self._compaction.revision:
+            if self.without_alarm:
                 is_full = bool(await self._members_with_nospace(connection))
                 await self._require_defragmentation(connection, is_full=is_full)
-        elif not self._compaction.revision and await self._is_full(connection):
-            if await self._plan_without_compaction(connection):
-                await self._check(connection)
-                await self._run_and_record("defragmenting the members that have enough free space")
-            else:
-                # Accept a fuller etcd, as a brake allows, only if no compaction could make more room.
-                share = HEADROOM_LIMIT if await self._has_history(connection) else self._max_usage
-                message = "checking whether NOSPACE can be disarmed now"
-                await self._run_and_record(message, defragment=False, disarm_below=share)
-        is_due = await self._is_full(connection) or (
-            self.without_alarm and not _allowed_writes(self._runs)
-        )
-        if is_due and await self._drop_history(connection, grace_seconds):
-            # A member runs an etcd release that can lose data in a defragmentation.
-            if self._unsafe:
-                defects = "; ".join(self._unsafe.values())
+            elif await self._is_still_full(connection):
+                await self._try_to_disarm_without_compaction(connection)
+        is_wanted_anyway = self.without_alarm and not _allowed_writes(self._runs)
+        needs_compaction = await self._is_still_full(connection) or is_wanted_anyway
+        if needs_compaction and await self._drop_history(connection, grace_seconds):
+            if self._unsafe_releases:
+                defects = "; ".join(self._unsafe_releases.values())
                 message = f"history is compacted, but no member is defragmented: {defects}"
                 raise RunOver(RunOutcome.UNSAFE, UnsafeEtcdVersion.reason, message)
             await self._defragment(connection)
-        # A member runs out of this client's reach, and its full file arms NOSPACE again.
+        if failure := await self._outcome_if_alarm_remains(connection):
+            return failure
+        return await self._publish_and_finish(connection)
+
+    async def _try_to_disarm_without_compaction(self, connection: ClusterConnection) -> None:
+        """Defragment and disarm if that is known to be enough. Otherwise disarm if the files are small."""
+        if await self._plan_without_compaction(connection):
+            await self._call_before_defrag(connection)
+            await self._run_and_record("defragmenting the members that have enough free space")
+            return
+        # Accept a fuller etcd, as a brake allows, only if no compaction could make more room.
+        share = HEADROOM_LIMIT if await self._has_history(connection) else self._max_quota_share
+        message = "checking whether NOSPACE can be disarmed now"
+        await self._run_and_record(message, defragment=False, disarm_below=share)
+
+    async def _outcome_if_alarm_remains(
+        self, connection: ClusterConnection
+    ) -> RescueOutcome | None:
+        """Return None if NOSPACE is gone, or the final outcome. Raise RunOver if another attempt may help."""
+        # A member is running but cannot be reached from here, and its full file arms NOSPACE again.
         if cut_off := _last_notes(self._runs, NoteReason.MEMBER_CUT_OFF):
-            return self._ended(RunOutcome.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
-        if still_full := await self._members_with_nospace(connection):
-            # The last run skipped a member that needed a defragmentation, as for lack of disk space.
-            if self._runs and failed_only_by_skips(last := self._runs[-1].state):
-                return self._ended(RunOutcome.FAILED, last.reason, last.message)
-            notes = self._runs[-1].state.alarm_notes if self._runs else ""
-            message = notes or f"NOSPACE is still armed for {', '.join(still_full)}"
-            # etcd accepted writes and has filled again. Return, because a RunOver could be retried.
-            if _allowed_writes(self._runs):
-                return self._ended(RunOutcome.ALARM_LEFT, "AlarmArmed", message)
-            raise RunOver(RunOutcome.ALARM_LEFT, "AlarmArmed", message)
+            return self._outcome(RunOutcome.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
+        still_full = await self._members_with_nospace(connection)
+        if not still_full:
+            return None
+        message = f"NOSPACE is still armed for {', '.join(still_full)}"
+        if self._runs:
+            last_run = self._runs[-1].state
+            # A member that needed a defragmentation was skipped, for example for lack of disk space.
+            if failed_only_by_skips(last_run):
+                return self._outcome(RunOutcome.FAILED, last_run.reason, last_run.message)
+            message = last_run.alarm_notes or message
+        has_filled_again = _allowed_writes(self._runs)
+        if has_filled_again:
+            return self._outcome(RunOutcome.ALARM_LEFT, "AlarmArmed", message)
+        raise RunOver(RunOutcome.ALARM_LEFT, "AlarmArmed", message)
+
+    async def _publish_and_finish(self, connection: ClusterConnection) -> RescueOutcome:
+        """Tell other compactors of the compacted revision. That is a write, so it has to come last."""
         client = connection.client()
         compacted = await self.history.compacted(client)
         try:
@@ -492,24 +496,25 @@ class Rescue:
                 )
         except SpaceExceeded:
             again = "NOSPACE was disarmed, but a client has filled etcd again"
-            return self._ended(RunOutcome.ALARM_LEFT, "AlarmArmed", again)
+            return self._outcome(RunOutcome.ALARM_LEFT, "AlarmArmed", again)
         healed = "NOSPACE is disarmed, etcd takes writes again"
         if self.without_alarm and not _disarmed(self._runs):
             healed = "etcd is compacted and defragmented, and takes writes"
-        return self._ended(RunOutcome.DONE, "Complete", ". ".join((healed, *_left_out(self._runs))))
+        return self._outcome(
+            RunOutcome.DONE, "Complete", ". ".join((healed, *_notes_on_down_members(self._runs)))
+        )
 
     async def _defragment(self, connection: ClusterConnection) -> None:
         """Defragment the members that have compacted and are not finished, and try to disarm NOSPACE."""
         present = {member.id for member in connection.cluster.members} - connection.down
         rule = self._rule_after_compaction()
-        due = present & self._compaction.compacted_member_ids - self._finished
-        # Only absent members are left, and one of them is expected back.
-        if not due and any(
-            map(self._presence.status_if_expected_back, connection.down - self._finished)
-        ):
-            return
-        if due and not self._finished:
-            await self._check(connection)
+        due = (present & self._compaction.compacted_member_ids) - self._finished_member_ids
+        unfinished_absent = connection.down - self._finished_member_ids
+        if not due and any(map(self._presence.status_if_expected_back, unfinished_absent)):
+            return  # the alarm stays, so a later attempt can defragment the member that comes back
+        is_first_defragmentation = bool(due) and not self._finished_member_ids
+        if is_first_defragmentation:
+            await self._call_before_defrag(connection)
         target = await self.deps.environment.look()
         observation = ClusterStatus(
             members=connection.cluster.members, statuses={}, names=target.member_names
@@ -523,27 +528,33 @@ class Rescue:
                 rule=replace(rule, members=frozenset(names)),
                 defragment=bool(due),
                 urgent=True,
-                disarm_below=self._max_usage,
+                disarm_below=self._max_quota_share,
             )
         finally:
-            for row in self._runs[-1].state.rows if self._runs else ():
-                passed = row.outcome is MemberOutcome.DEFRAGMENTED or row.reason == "BelowThreshold"
-                if passed and row.member_id in due:
-                    self._finished.add(row.member_id)
+            self._note_finished_members(due)
 
-    async def _check(self, connection: ClusterConnection) -> None:
-        """Call `before_defrag`, if there is one, and renew the ticket meanwhile."""
-        if self.before_defrag is not None:
-            client = connection.client()
-            work = self.before_defrag(connection.cluster, client, self._compaction.revision)
-            await (
-                self._compaction.run_while_renewing_ticket(client, work)
-                if self._tickets.held
-                else work
-            )
+    def _note_finished_members(self, due: set[int]) -> None:
+        """Remember which of these members the last run has defragmented, or has found small enough."""
+        if not self._runs:
+            return
+        for row in self._runs[-1].state.rows:
+            is_done = row.outcome is MemberOutcome.DEFRAGMENTED or row.reason == "BelowThreshold"
+            if is_done and row.member_id in due:
+                self._finished_member_ids.add(row.member_id)
+
+    async def _call_before_defrag(self, connection: ClusterConnection) -> None:
+        """Call `before_defrag`, if there is one, and keep the lock from expiring meanwhile."""
+        if self.before_defrag is None:
+            return
+        client = connection.client()
+        check = self.before_defrag(connection.cluster, client, self._compaction.revision)
+        if self._tickets.held:
+            await self._compaction.run_while_renewing_ticket(client, check)
+        else:
+            await check
 
     @property
-    def _max_usage(self) -> Fraction:
+    def _max_quota_share(self) -> Fraction:
         """The share of its quota with which a member may be left, once nothing can make it smaller."""
         return usage_limit(self.brake, without_alarm=self.without_alarm)
 
@@ -566,7 +577,11 @@ class Rescue:
         statuses = await self._read_versions(connection)
         target = await self.deps.environment.look()
         disks = {each: disk_of(target, status) for each, status in statuses.items()}
-        if self._unsafe or not any(disks.values()) or all(map(_is_packed, statuses.values())):
+        if (
+            self._unsafe_releases
+            or not any(disks.values())
+            or all(map(_has_too_few_free_pages, statuses.values()))
+        ):
             return ()
         planned = await self._run(dry_run=True, wait_limit_seconds=0.0, defragment=True)
         rows = planned.state.rows
@@ -578,7 +593,7 @@ class Rescue:
         answers = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
         statuses = {i: each for i, each in answers.items() if isinstance(each, MemberStatus)}
         versions = (each.version for each in statuses.values())
-        self._unsafe = refused_releases(versions, self.deps.request.allow_unsafe_version)
+        self._unsafe_releases = refused_releases(versions, self.deps.request.allow_unsafe_version)
         return statuses
 
     def _rule_after_compaction(self) -> DefragRule:
@@ -589,12 +604,17 @@ class Rescue:
         rows = [row for run in self._runs for row in run.state.rows]
         if rows and all(row.quota_bytes or row.role is MemberRole.LEARNER for row in rows):
             return DefragRule(
-                quota_usage_above=NEARLY_FULL_SHARE, fragmentation_above=_FREE_SHARE, min_reclaim=0
+                quota_usage_above=NEARLY_FULL_SHARE,
+                fragmentation_above=_MIN_FREE_SHARE,
+                min_reclaim=0,
             )
         return DefragRule(all=True)
 
     async def _drop_history(self, connection: ClusterConnection, grace_seconds: float) -> bool:
-        """Wait, and compact every member to the revision from before; False if that is not needed any more."""
+        """Announce the compaction, give the person `grace_seconds` to stop it, and compact every member.
+
+        Return False, without compacting, if another client has disarmed NOSPACE during that wait.
+        """
         await self._compaction.announce(connection.client(), grace_seconds)
         may_be_needless = grace_seconds and not (self._compaction.revision or self.without_alarm)
         if may_be_needless and not await self._members_with_nospace(connection):
@@ -606,6 +626,11 @@ class Rescue:
         await self._compaction.compact(connection, self._presence.data_compared_at)
         return True
 
+    async def _dry_run_over_all_members(self) -> RunResult:
+        return await self._run(
+            dry_run=True, wait_limit_seconds=0.0, defragment=True, rule=DefragRule(all=True)
+        )
+
     async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
         result = await self._run(dry_run=True, wait_limit_seconds=0.0, defragment=defragment)
         if result.ending is not RunOutcome.DONE:
@@ -613,34 +638,34 @@ class Rescue:
         return result.state.rows
 
     async def _run_and_record(self, what: str, **changes: Any) -> None:
-        """Report `what`, start a run, keep its result, and set the brake once NOSPACE is disarmed.
+        """Report `what`, make a run, keep its result, and set the brake once NOSPACE is disarmed.
 
-        A member that is skipped does not end the rescue. One that fails raises RunOver.
+        `changes` replace fields of `deps.request` for this run. A member that is skipped does not end the
+        rescue. One that fails raises RunOver.
         """
         if what:
             self.reporter.say(what)
         number = len(self._runs) + 1
-        # What is broken is the lock that was shown, not that of whoever comes later.
+        # Only the first run breaks the lock: the person agreed to that for the holder that was shown.
         break_lock = self.break_lock
         self.break_lock = False
         uid = f"{self.deps.request.uid}-{number}"
         result = await self._run(break_lock=break_lock, uid=uid, **changes)
         self._runs.append(result)
         # etcd cannot store a brake until the last of its alarms is disarmed.
-        is_braked = self._braked and self._braked.is_in_force
+        is_braked = self._brake_outcome and self._brake_outcome.is_in_force
         if self.brake and not is_braked and _disarmed([result]):
-            self._braked = await self.brake.set()
-            self.reporter.say(self._braked.message)
-        if result.ending not in (
-            RunOutcome.DONE,
-            RunOutcome.ALARM_LEFT,
-        ) and not failed_only_by_skips(result.state):
+            self._brake_outcome = await self.brake.set()
+            self.reporter.say(self._brake_outcome.message)
+        has_failed = result.ending not in (RunOutcome.DONE, RunOutcome.ALARM_LEFT)
+        if has_failed and not failed_only_by_skips(result.state):
             raise result.as_error()
 
     async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
         """Start a run with these changes to the request, and return its result."""
         request = replace(self.deps.request, **changes)
-        # A plan takes no sample: it would prolong the outage, and describe the file before its compaction.
+        # A dry run does not sample the data to size the copy. That would prolong the outage, and would describe
+        # the file before its compaction.
         sample_copy = None if request.dry_run else self.deps.sample_copy
         deps = replace(self.deps, request=request, presence=self._presence, sample_copy=sample_copy)
         return await Runner(
@@ -669,25 +694,24 @@ class Rescue:
         armed = (alarm.member_id for alarm in alarms if alarm.kind is AlarmKind.NOSPACE)
         return tuple(sorted(ArmedAlarm(AlarmKind.NOSPACE, i, names.get(i)).owner for i in armed))
 
-    async def _holder(self, client: MemberClient) -> str:
+    async def _describe_lock_holder(self, client: MemberClient) -> str:
         """Say which other client holds the cluster's lock and since when, or return ""."""
         lock = await read_lock(client, timeout=self.deps.timing.rpc_timeout)
         other = blocking_lock_value(lock, self.deps.leadership.holder, self.deps.request.uid)
-        return (
-            f"{format_holder(other.holder)}{format_lock_age(other.since, self.deps.clock.now())}"
-            if other
-            else ""
-        )
+        if not other:
+            return ""
+        return f"{format_holder(other.holder)}{format_lock_age(other.since, self.deps.clock.now())}"
 
-    def _ended(self, ending: RunOutcome, reason: str, message: str) -> RescueOutcome:
+    def _outcome(self, ending: RunOutcome, reason: str, message: str) -> RescueOutcome:
+        has_compacted = bool(self._compaction.compacted_member_ids)
         return RescueOutcome(
-            ending,
-            reason,
-            message,
-            tuple(self._runs),
-            self._compaction.revision if self._compaction.compacted_member_ids else 0,
-            tuple(self._unsafe),
-            self._braked,
+            ending=ending,
+            reason=reason,
+            message=message,
+            runs=tuple(self._runs),
+            compacted_revision=self._compaction.revision if has_compacted else 0,
+            unsafe_versions=tuple(self._unsafe_releases),
+            brake_outcome=self._brake_outcome,
         )
 
 
@@ -710,7 +734,7 @@ def _allowed_writes(runs: Sequence[RunResult]) -> bool:
     )
 
 
-def _left_out(runs: Sequence[RunResult]) -> list[str]:
+def _notes_on_down_members(runs: Sequence[RunResult]) -> list[str]:
     return _last_notes(runs, NoteReason.MEMBER_DOWN, NoteReason.MEMBER_UNREACHABLE)
 
 
@@ -725,14 +749,14 @@ def _is_small(row: MemberRow, limit: Fraction = HEADROOM_LIMIT) -> bool:
     )
 
 
-def _is_packed(status: MemberStatus) -> bool:
+def _has_too_few_free_pages(status: MemberStatus) -> bool:
     """Whether a file has too few free pages to go from full to less than nearly full, whatever its quota."""
     return status.db_size_in_use > NEARLY_FULL_SHARE / HEADROOM_LIMIT * status.db_size
 
 
 def _heals_without_compaction(row: MemberRow, disk: Disk | None) -> bool:
     """Whether a member of a dry run is small enough already, or will be after a defragmentation that fits."""
-    file = row.db_size_before or 0
+    db_size = row.db_size_before or 0
     in_use = row.db_size_in_use_before or 0
     if row.reason != "WouldDefragment":
         return _is_small(row)
@@ -740,7 +764,8 @@ def _heals_without_compaction(row: MemberRow, disk: Disk | None) -> bool:
     if disk is None:
         return False
     # Unless the WAL is measured, all the history that filled the member may be in it.
-    wal = disk.wal if disk.measured else wal_of_history(file)
-    fits = disk_need(file, largest_copy(in_use), disk.size, wal).total <= disk.size
+    wal = disk.wal if disk.measured else wal_of_history(db_size)
+    fits = disk_need(db_size, largest_copy(in_use), disk.size, wal).total <= disk.size
     # Where the quota is not known, the alarm is disarmed at half the size of the full file.
-    return fits and in_use <= (NEARLY_FULL_SHARE * row.quota_bytes if row.quota_bytes else file / 2)
+    max_in_use = NEARLY_FULL_SHARE * row.quota_bytes if row.quota_bytes else db_size / 2
+    return fits and in_use <= max_in_use
