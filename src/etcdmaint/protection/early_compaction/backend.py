@@ -1,10 +1,9 @@
-"""Reads from /metrics what Status does not show: compactions, snapshots and the bytes written.
+"""Reads from the members' /metrics what Status does not show: compactions, backups and the bytes written.
 
-`Prevention` uses that to time its compactions. Where /metrics cannot be read, it has only its own measurements.
-
-A *snapshot* here is a backup, or a copy of the file on its way to another member. While one is read, a
-compaction frees no page. Some etcd releases do not count every call in /metrics (`misses_calls`), and so can
-hide one. A *step* is one of several small compactions in a row.
+Early compaction must begin in time, so it needs to know how fast clients write and how long a compaction takes.
+dbSizeInUse is a poor measure of the writes while a compaction copies pages, or while a backup (a snapshot that
+is being read) keeps etcd from freeing any. This file recognizes both, and measures the writes by etcd's put
+counters instead. Where /metrics cannot be read, only the durations of our own compactions are known.
 """
 
 from __future__ import annotations
@@ -13,6 +12,7 @@ import asyncio
 import math
 from collections import Counter, deque
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.steps.step_size import (
@@ -25,36 +25,48 @@ from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.backups import BackupState, backup_state, combined_backup_state
 from etcdmaint.storage.usage import file_bytes
 
-# Seconds.
-_TIMEOUT = 1.0
-_INTERVAL = 1.0
-_RETRY = 10.0
-_LONGEST_RATE_SPAN = 60.0
-# While steps follow each other, /metrics is read at least twice in this time.
-_JUST_WRITTEN = 5.0
-# The last compaction counts however old it is.
+_READ_TIMEOUT_SECONDS = 1.0
+_READ_INTERVAL_SECONDS = 1.0
+_RETRY_SECONDS = 10.0
+# Two readings that are further apart say too little about the present write rate.
+_MAX_RATE_SPAN_SECONDS = 60.0
+# While compactions follow each other, /metrics is read at least twice in this time.
+_RECENT_PUT_SECONDS = 5.0
 _REMEMBERED_COMPACTIONS = 6
 _REMEMBERED_SECONDS = 900.0
-_SMALLEST_REVISION = 100  # bytes of the file
+_MIN_REVISION_BYTES = 100
+# etcd counts a compaction before its last commit, so the sizes may still show it one reading later.
+_READINGS_AFFECTED_BY_COMPACTION = 2
+
+
+class _Reading(NamedTuple):
+    at: float
+    metrics: MemberMetrics
+
+
+class _Compaction(NamedTuple):
+    noted_at: float
+    seconds: float
+
+
+_NO_READING = _Reading(at=-math.inf, metrics=MemberMetrics())
 
 
 class BackendMetrics:
-    """The latest readings of one cluster. `written_bytes_per_second` is in bytes of the file a second."""
+    """The latest /metrics of one cluster's members. `read` updates them. All times are monotonic seconds."""
 
     def __init__(self, clock: Clock) -> None:
         self.written_bytes_per_second: float | None = None
+        """How fast puts fill the file, or None. All members apply the same puts, so the last read counts."""
         self._clock = clock
-        self._readings: dict[int, tuple[float, MemberMetrics]] = {}
-        self._due: dict[int, float] = {}
-        self._ever_read = set[int]()
-        self._durations = deque[tuple[float, float]](maxlen=_REMEMBERED_COMPACTIONS)
-        # For how many more readings each member's sizes may show a compaction.
-        self._copying = Counter[int]()
-        # When the last duration was remembered, and whether one of our own compactions has been timed.
-        self._latest_at = 0.0
-        self._timed = False
-        # The latest time after which a put is known to have come.
-        self._written_after = -math.inf
+        self._readings: dict[int, _Reading] = {}
+        self._next_read_at: dict[int, float] = {}
+        self._ever_read_ids = set[int]()
+        self._compactions = deque[_Compaction](maxlen=_REMEMBERED_COMPACTIONS)
+        self._has_timed_own_compaction = False
+        # By member ID: for how many more readings its sizes may show a compaction.
+        self._affected_readings_left = Counter[int]()
+        self._last_put_not_before = -math.inf
 
     @property
     def has_readings(self) -> bool:
@@ -64,31 +76,35 @@ class BackendMetrics:
     @property
     def keys(self) -> int:
         """The number of keys; 0 if it is not known."""
-        return max((metrics.keys or 0 for _, metrics in self._readings.values()), default=0)
+        return max((each.metrics.keys or 0 for each in self._readings.values()), default=0)
 
     @property
     def puts(self) -> int:
         """The most puts that a member has applied since it started."""
-        return max((metrics.puts or 0 for _, metrics in self._readings.values()), default=0)
+        return max((each.metrics.puts or 0 for each in self._readings.values()), default=0)
 
     def metrics(self, member_id: int) -> MemberMetrics | None:
         """Return the latest reading of a member."""
-        return self._readings[member_id][1] if member_id in self._readings else None
+        return self._readings[member_id].metrics if member_id in self._readings else None
 
     def backup(self, member_id: int) -> BackupState:
         """Return whether a backup is being read from a member: yes, no or unknown.
 
-        All members commit what clients write, so a recent put on any of them counts as a commit of this one.
+        Some etcd releases do not count every call, so a backup shows only among the reads that were open at the
+        member's last commit. That rules one out only if the commit is recent. All members commit what clients
+        write, so a recent put on any of them proves that it is.
         """
-        is_written = self._clock.monotonic() - self._written_after <= _JUST_WRITTEN
-        return backup_state(self.metrics(member_id), after_commit=is_written)
+        has_just_committed = (
+            self._clock.monotonic() - self._last_put_not_before <= _RECENT_PUT_SECONDS
+        )
+        return backup_state(self.metrics(member_id), after_commit=has_just_committed)
 
     def backup_among(self, member_ids: Iterable[int]) -> BackupState:
         """Return whether a backup is being read from any of these members.
 
         Members whose /metrics was never read are left out, because k3s serves it only on each member's host.
         """
-        return combined_backup_state(map(self.backup, self._ever_read.intersection(member_ids)))
+        return combined_backup_state(map(self.backup, self._ever_read_ids.intersection(member_ids)))
 
     def may_be_serving_backup(self, member_id: int) -> bool:
         """Whether a member's metrics would not rule out a backup, even if it had just committed."""
@@ -99,7 +115,7 @@ class BackendMetrics:
 
     def is_or_was_just_compacting(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""
-        return self._copying[member_id] > 0
+        return self._affected_readings_left[member_id] > 0
 
     def compaction_seconds(self, status: MemberStatus, keys: int) -> float:
         """Estimate the seconds of the next compaction.
@@ -107,66 +123,84 @@ class BackendMetrics:
         That is the slowest of the recent ones, or the time to walk all keys and revisions if that is longer.
         """
         metrics = self.metrics(status.header.member_id)
-        history = 0
+        old_revisions = 0
         if metrics and metrics.compacted_revision is not None:
             revisions = status.header.revision - metrics.compacted_revision
-            history = min(revisions, status.db_size_in_use // _SMALLEST_REVISION)
+            old_revisions = min(revisions, status.db_size_in_use // _MIN_REVISION_BYTES)
         # Assume a busy machine until one of our own compactions has been timed.
         seconds_per_revision = (
-            IDLE_SECONDS_PER_REVISION if self._timed else BUSY_SECONDS_PER_REVISION
+            IDLE_SECONDS_PER_REVISION
+            if self._has_timed_own_compaction
+            else BUSY_SECONDS_PER_REVISION
         )
-        since = min(self._clock.monotonic() - _REMEMBERED_SECONDS, self._latest_at)
-        return max(
-            [
-                (keys + history) * seconds_per_revision,
-                *(took for at, took in self._durations if at >= since),
-            ]
-        )
+        walk_seconds = (keys + old_revisions) * seconds_per_revision
+        if not self._compactions:
+            return walk_seconds
+        # Old compactions are ignored, except that the last one counts however old it is.
+        since = min(self._clock.monotonic() - _REMEMBERED_SECONDS, self._compactions[-1].noted_at)
+        slowest = max(each.seconds for each in self._compactions if each.noted_at >= since)
+        return max(walk_seconds, slowest)
 
     def note_compaction(self, seconds: float) -> None:
-        """Remember how long one compaction took."""
-        self._remember(seconds)
-        self._timed = True
+        """Remember how long one of our own compactions took."""
+        self._remember_compaction(seconds)
+        self._has_timed_own_compaction = True
 
-    def _remember(self, seconds: float) -> None:
-        self._latest_at = self._clock.monotonic()
-        self._durations.append((self._latest_at, seconds))
+    def _remember_compaction(self, seconds: float) -> None:
+        self._compactions.append(_Compaction(self._clock.monotonic(), seconds))
 
     async def read(self, cluster: ClusterClient, member_ids: Iterable[int]) -> None:
         """Read these members' /metrics, each at most once a second. Takes a second at most; never raises."""
         now = self._clock.monotonic()
-        due = [each for each in member_ids if now >= self._due.get(each, -math.inf)]
-        responses = await asyncio.gather(*(cluster.metrics(each, timeout=_TIMEOUT) for each in due))
+        due = [each for each in member_ids if now >= self._next_read_at.get(each, -math.inf)]
+        responses = await asyncio.gather(
+            *(cluster.metrics(each, timeout=_READ_TIMEOUT_SECONDS) for each in due)
+        )
         now = self._clock.monotonic()
         for member_id, metrics in zip(due, responses, strict=True):
-            self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
-            previous_at, before = self._readings.pop(member_id, (-math.inf, MemberMetrics()))
-            if metrics is None:
-                self.written_bytes_per_second = (
-                    self.written_bytes_per_second if self._readings else None
-                )
+            self._next_read_at[member_id] = now + (
+                _READ_INTERVAL_SECONDS if metrics else _RETRY_SECONDS
+            )
+            if metrics is not None:
+                self._add_reading(member_id, _Reading(now, metrics))
                 continue
-            self._readings[member_id] = now, metrics
-            self._ever_read.add(member_id)
-            # A restart has reset the counters.
-            if before.process_start_unix_time != metrics.process_start_unix_time:
-                previous_at = -math.inf
-                before = MemberMetrics()
-            self._compare(before, metrics, now - previous_at)
-            if metrics.puts != before.puts:
-                self._written_after = max(self._written_after, previous_at)
-            self._copying[member_id] -= 1
-            # A compaction is running, or the count of compactions has changed since the last reading.
-            if metrics.is_compacting or before.compactions not in (None, metrics.compactions):
-                self._copying[member_id] = 2  # etcd counts a compaction before its last commit
+            self._readings.pop(member_id, None)
+            if not self._readings:
+                self.written_bytes_per_second = None
 
-    def _compare(self, before: MemberMetrics, after: MemberMetrics, seconds: float) -> None:
-        """Derive the write rate, and the duration of any compactions, from two readings of a member."""
-        if (compactions := (after.compactions or 0) - (before.compactions or 0)) > 0:
-            took = (after.compaction_seconds or 0) - (before.compaction_seconds or 0)
-            self._remember(took / compactions)
-        self.written_bytes_per_second = None
-        if seconds < _LONGEST_RATE_SPAN and after.put_bytes is not None:
-            puts = max(1, (after.puts or 0) - (before.puts or 0))
-            written = max(0, after.put_bytes - (before.put_bytes or 0))
-            self.written_bytes_per_second = puts * file_bytes(written // puts) / seconds
+    def _add_reading(self, member_id: int, reading: _Reading) -> None:
+        """Store a member's reading, and learn from how it differs from the previous one."""
+        previous = self._readings.get(member_id, _NO_READING)
+        if previous.metrics.process_start_unix_time != reading.metrics.process_start_unix_time:
+            previous = _NO_READING  # A restart has reset the counters.
+        self._readings[member_id] = reading
+        self._ever_read_ids.add(member_id)
+        self._note_compactions(member_id, previous.metrics, reading.metrics)
+        self.written_bytes_per_second = _write_rate(previous, reading)
+        if reading.metrics.puts != previous.metrics.puts:
+            # The put came at some time between the two readings. Only the earlier bound is certain.
+            self._last_put_not_before = max(self._last_put_not_before, previous.at)
+
+    def _note_compactions(
+        self, member_id: int, before: MemberMetrics, after: MemberMetrics
+    ) -> None:
+        """Note whether a member has compacted between two readings, and how long that took on average."""
+        count = (after.compactions or 0) - (before.compactions or 0)
+        if count > 0:
+            seconds = (after.compaction_seconds or 0) - (before.compaction_seconds or 0)
+            self._remember_compaction(seconds / count)
+        has_compacted = before.compactions is not None and before.compactions != after.compactions
+        if after.is_compacting or has_compacted:
+            self._affected_readings_left[member_id] = _READINGS_AFFECTED_BY_COMPACTION
+        else:
+            self._affected_readings_left[member_id] -= 1
+
+
+def _write_rate(before: _Reading, after: _Reading) -> float | None:
+    """Return the bytes of the file that puts have taken per second between two readings, or None if unknown."""
+    seconds = after.at - before.at
+    if seconds >= _MAX_RATE_SPAN_SECONDS or after.metrics.put_bytes is None:
+        return None
+    puts = max(1, (after.metrics.puts or 0) - (before.metrics.puts or 0))
+    put_bytes = max(0, after.metrics.put_bytes - (before.metrics.put_bytes or 0))
+    return puts * file_bytes(put_bytes // puts) / seconds

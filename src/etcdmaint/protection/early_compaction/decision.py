@@ -1,19 +1,14 @@
-"""Decides whether to compact early, and to which revision. Pure; `Prevention` calls `decide`.
+"""Decides whether to compact etcd before kube-apiserver would, and to which revision. Does no I/O.
 
-A compaction copies the live values of each page that it changes, and these copies must fit into the quota. So
-it may reach its goal in several *steps*. A *bulk deletion* is one revision that has deleted many keys, which no
-step can divide.
+A fast writer can fill the quota between two regular compactions. But a compaction needs space before it frees
+any, because etcd copies the live values of each page that it changes. So the revision that `GrowthTracker`
+chooses as the goal may have to be reached in several smaller compactions, called steps.
 
-The copies are bounded from the largest live values, and most compactions copy far less. So where no step keeps
-up with the writes, the rest is compacted at the *last moment*: when the writes would fill etcd before a later
-compaction had ended. Only then may the bound exceed the quota. It never exceeds a disk.
+We know only an upper bound of the copies, and most compactions copy far less. Normally that bound must fit into
+the quota. Once waiting would lead to NOSPACE anyway, it may exceed the quota. It may never exceed a member's
+disk, because a full disk stops the member.
 
-`GrowthTracker` has the measurements:
-- `will_be_nearly_full`: etcd is above 80 % of its quota by the end of a compaction that begins now.
-- `may_fill_before_regular_round`: it may be full before the regular compactor's next round.
-- `free`: what the writes leave of the quota until a compaction that begins now has ended.
-- `seconds_until_full`, `seconds_until_pages_freed`: the seconds until etcd is full, and from a decision until
-  the freed pages can be used.
+`decide` is the entry point, and `step_size` has the rules for the space.
 """
 
 from __future__ import annotations
@@ -28,10 +23,17 @@ from etcdmaint.compaction.steps.step_size import UNLIMITED_KEYS, HistoryToCompac
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.early_compaction.growth import GrowthSample, GrowthTracker, Retention
 
-# A winner of the election sends its compaction within so many seconds.
-_ANNOUNCED_AHEAD: Final = 5.0
-# The share of a room that the bound of the copies may take.
-_MARGIN: Final = 0.9
+# An API server that has announced a compaction in compact_rev_key sends it within this time.
+_ANNOUNCEMENT_VALID_SECONDS: Final = 5.0
+# The share of the free bytes that the copies of one step may take: at most, and while there is no hurry.
+_MAX_COPY_SHARE: Final = 0.9
+_CAUTIOUS_COPY_SHARE: Final = 0.5
+# To catch up, a step drops twice the revisions that are written during it: 1,000 for 50 a second and 10 s.
+_CATCH_UP_FACTOR: Final = 2
+# Old revisions may free little. With time for fewer compactions than this, small steps find that out too late.
+_URGENT_BELOW_COMPACTIONS: Final = 3
+# We wait for a snapshot to end only while there is time for more compactions than this.
+_COMPACTIONS_AFTER_SNAPSHOT: Final = 2
 
 
 class SkipReason(StrEnum):
@@ -57,8 +59,9 @@ class CompactionInputs:
     compacted_revision: int = 1
     """The revision to which history is compacted."""
     election_key_version: int = 0
+    """The version of compact_rev_key, which a compactor writes before it compacts; 0 if there is none."""
     election_key_mod_revision: int = 0
-    """The revision at which the election's key, compact_rev_key, was last written."""
+    """The revision at which that key was last written."""
     announced_revision: int = 0
     """The revision to which that key announces a compaction."""
     has_steps_left: bool = False
@@ -71,7 +74,7 @@ class CompactionInputs:
     keys_per_revision: float = 1.0
     """How many keys one revision changes, on average."""
     revision_before_mass_deletion: int = 0
-    """The revision after this one is a bulk deletion that did not fit into a step; 0 if none is known."""
+    """The revision after this one deletes so many keys that their copies did not fit; 0 if none is known."""
     mostly_new_objects: bool = False
     """Whether new objects fill etcd, so that a compaction copies more than it frees."""
     disk_bytes_beyond_quota: float = math.inf
@@ -94,53 +97,59 @@ def decide(growth: GrowthTracker, inputs: CompactionInputs) -> CompactionStep | 
         return SkipReason.OTHERS_TURN
     if (goal := growth.choose_goal(inputs.retention, inputs.compacted_revision)) is None:
         return SkipReason.TOO_YOUNG
-    # Wait for the snapshot to end, as long as there is time for two compactions.
-    if inputs.seconds_until_full_in_snapshot > 2 * growth.seconds_until_pages_freed:
+    reserve_seconds = _COMPACTIONS_AFTER_SNAPSHOT * growth.seconds_until_pages_freed
+    if inputs.seconds_until_full_in_snapshot > reserve_seconds:
         return SkipReason.SNAPSHOT
-    # The very next revision is a bulk deletion that did not fit last time. Its size is not known here.
-    if (
-        inputs.compacted_revision == inputs.revision_before_mass_deletion
-        and not may_compact_mass_deletion(growth, inputs, 1, UNLIMITED_KEYS)
+    is_mass_deletion_next = inputs.compacted_revision == inputs.revision_before_mass_deletion
+    # How many keys it has deleted is not known here, so assume the worst.
+    if is_mass_deletion_next and not may_compact_mass_deletion(
+        growth, inputs, size=1, mass_deleted_keys=UNLIMITED_KEYS
     ):
         return SkipReason.NO_ROOM
     wanted = goal.revision - inputs.compacted_revision
     size = step_size(growth, inputs, growth.bytes_free_for_copies, wanted)
-    if not size or (size < wanted and _misses_last_moment(growth, inputs, size, wanted)):
+    if not size or (size < wanted and _would_waste_last_chance(growth, inputs, size, wanted)):
         return SkipReason.NO_ROOM
     return CompactionStep(inputs.compacted_revision + size, goal)
 
 
 def revision_for_overdue_round(growth: GrowthTracker, inputs: CompactionInputs) -> int:
-    """Return the revision to compact to in place of a regular round that early compaction has cost, or 0.
+    """Return the revision to compact to in place of a regular compaction that we have made fail, or 0.
 
-    That round comes without protection too, so neither a hold nor the quota limits it. The disks do.
+    An API server skips its next compaction whenever we write compact_rev_key. If early compaction then has to
+    pause, etcd could fill where it would not have without us. So we do the skipped compaction. The API server
+    would not have minded the quota, so only the disks limit it.
     """
-    # A key that was written within an interval shows no lost round. Its compactor may have a longer interval.
-    is_overdue = inputs.election_key_mod_revision <= growth.overdue_regular_revision(
-        inputs.retention, inputs.compacted_revision
-    )
-    # The next regular round compacts to the key's revision or further, and fails if that is done already.
+    overdue_revision = growth.overdue_regular_revision(inputs.retention, inputs.compacted_revision)
+    # If the key was written after that revision, the compactor may just have a longer interval than we think.
+    is_overdue = inputs.election_key_mod_revision <= overdue_revision
+    is_compaction_announced = inputs.announced_revision > inputs.compacted_revision
+    # The next regular compaction goes to the key's revision or further, and fails if that is done already.
+    # So stop one revision before it.
     wanted = inputs.election_key_mod_revision - 1 - inputs.compacted_revision
-    if not (is_overdue and wanted > 0 and inputs.compacted_revision >= inputs.announced_revision):
+    if not is_overdue or wanted <= 0 or is_compaction_announced:
         return 0
-    size = _fitting_disks(inputs, growth.bytes_free_for_copies, wanted)
-    return size and inputs.compacted_revision + size
+    size = _revisions_fitting_disks(inputs, growth.bytes_free_for_copies, wanted)
+    return inputs.compacted_revision + size if size else 0
 
 
 def may_compact_mass_deletion(
     growth: GrowthTracker, inputs: CompactionInputs, size: int, mass_deleted_keys: int
 ) -> bool:
-    """Whether to take a step of `size` revisions although one of them has deleted `mass_deleted_keys`
-    more keys.
+    """Whether to take a step of `size` revisions, of which one has deleted `mass_deleted_keys` extra keys.
+
+    A range deletion or an expired lease can delete 200,000 keys in one revision. No step is smaller than one
+    revision, so the copies for all those keys are made together, and may not fit into the quota. Yet no later
+    history can be compacted without that revision, and while we wait, clients use up the space that its copies
+    need. So we take the risk once history piles up behind the deletion, provided that the disks have room.
     """
-    # The deletion is the next revision, and history piles up behind it, slowly and without another compactor.
-    # That fills etcd anyway, and at its last moment no copy would fit.
-    blocks = growth.is_worth_compacting_since(
-        inputs.compacted_revision
-    ) and not growth.may_fill_before_regular_round(inputs.retention)
-    if size == 1 and blocks and inputs.is_snapshot_ruled_out and not inputs.mostly_new_objects:
-        return bool(_fitting_disks(inputs, growth.bytes_free_for_copies, 1, mass_deleted_keys))
-    return step_size(growth, inputs, growth.bytes_free_for_copies, size, mass_deleted_keys) == size
+    free_bytes = growth.bytes_free_for_copies
+    history_piles_up = growth.is_worth_compacting_since(inputs.compacted_revision)
+    # For a fast writer, `step_size` takes the risk, when etcd is about to be full.
+    fills_slowly = not growth.may_fill_before_regular_round(inputs.retention)
+    if size == 1 and history_piles_up and fills_slowly and _may_take_risk(inputs):
+        return bool(_revisions_fitting_disks(inputs, free_bytes, size, mass_deleted_keys))
+    return step_size(growth, inputs, free_bytes, size, mass_deleted_keys) == size
 
 
 def step_size(
@@ -150,89 +159,92 @@ def step_size(
     revisions_to_compact: int,
     mass_deleted_keys: int = 0,
 ) -> int:
-    """Return how many of the `revisions_to_compact` revisions to compact at once, so that the copies
-    fit into `free`.
+    """Return how many of `revisions_to_compact` to compact at once, with `free_bytes` of quota for the copies.
+
+    The disks always limit the step. Beyond that, the less time is left, the more is risked:
+
+    - Normally the step is small enough to fit even if a snapshot begins, during which no page is reused.
+    - If such steps are too slow, it may take nearly all of `free_bytes`, and counts on there being no snapshot.
+    - If the writes fill etcd before this compaction ends, there is no later chance, so the quota is ignored.
     """
-    revisions_to_compact = _fitting_disks(
+    revisions = _revisions_fitting_disks(
         inputs, free_bytes, revisions_to_compact, mass_deleted_keys
     )
-    if growth.bytes_free_for_copies <= 0 and not inputs.mostly_new_objects:
-        return revisions_to_compact  # the last moment
-    backlog = HistoryToCompact(
-        revisions_to_compact, revisions_to_compact, inputs.keys_per_revision, mass_deleted_keys
+    is_last_chance = growth.bytes_free_for_copies <= 0
+    if is_last_chance and not inputs.mostly_new_objects:
+        return revisions
+    history = _history_of(inputs, revisions, mass_deleted_keys)
+    cautious_size = _revisions_fitting(
+        inputs, _CAUTIOUS_COPY_SHARE * free_bytes, replace(history, assume_snapshot=True)
     )
-    # A snapshot can begin at any moment, so prefer a step that would fit even during one.
-    safe_size = _fitting(inputs, 0.5 * free_bytes, replace(backlog, assume_snapshot=True))
-    # To catch up, a step drops twice the revisions that are written during it: 1,000 for 50 a second and 10 s.
-    falls_behind = safe_size < max(
-        1, 2 * growth.revisions_per_second * growth.seconds_until_pages_freed
-    )
-    # Old revisions may free little, and only a few steps are left to find that out.
-    is_urgent = growth.seconds_until_full < 3 * growth.seconds_until_pages_freed
-    if (
-        (falls_behind or is_urgent)
-        and inputs.is_snapshot_ruled_out
-        and not inputs.mostly_new_objects
-    ):
-        return _fitting(inputs, _MARGIN * free_bytes, backlog)
-    return safe_size
+    step_seconds = growth.seconds_until_pages_freed
+    catch_up_size = max(1, _CATCH_UP_FACTOR * growth.revisions_per_second * step_seconds)
+    is_urgent = growth.seconds_until_full < _URGENT_BELOW_COMPACTIONS * step_seconds
+    if (cautious_size < catch_up_size or is_urgent) and _may_take_risk(inputs):
+        return _revisions_fitting(inputs, _MAX_COPY_SHARE * free_bytes, history)
+    return cautious_size
 
 
-def _misses_last_moment(
+def _may_take_risk(inputs: CompactionInputs) -> bool:
+    """Whether a large step can pay off: no snapshot keeps its pages, and it is not mostly copying."""
+    return inputs.is_snapshot_ruled_out and not inputs.mostly_new_objects
+
+
+def _would_waste_last_chance(
     growth: GrowthTracker, inputs: CompactionInputs, size: int, revisions_to_compact: int
 ) -> bool:
     """Whether a step of `size` revisions frees too little to leave time for a larger compaction after it.
 
-    A step walks all keys, and so takes about as long as a whole compaction.
+    A step walks all keys, so it takes about as long as a whole compaction, and no other can run meanwhile.
+    It is then better to wait until `step_size` ignores the quota, if the disks allow a larger step then.
     """
-    freed = growth.bytes_written_since(inputs.compacted_revision) - growth.bytes_written_since(
-        inputs.compacted_revision + size
-    )
-    is_too_late = (
-        growth.bytes_free_for_copies + freed
-        < growth.seconds_until_pages_freed * growth.bytes_per_second
-    )
-    return (
-        is_too_late
-        and not inputs.mostly_new_objects
-        and _fitting_disks(inputs, 0, revisions_to_compact) > size
-    )
+    history_bytes = growth.bytes_written_since(inputs.compacted_revision)
+    freed_bytes = history_bytes - growth.bytes_written_since(inputs.compacted_revision + size)
+    written_during_next_step = growth.seconds_until_pages_freed * growth.bytes_per_second
+    is_next_too_late = growth.bytes_free_for_copies + freed_bytes < written_during_next_step
+    if not is_next_too_late or inputs.mostly_new_objects:
+        return False
+    return _revisions_fitting_disks(inputs, free_bytes=0, revisions=revisions_to_compact) > size
 
 
-def _fitting_disks(
-    inputs: CompactionInputs,
-    free_bytes: float,
-    revisions_to_compact: int,
-    mass_deleted_keys: int = 0,
+def _revisions_fitting_disks(
+    inputs: CompactionInputs, free_bytes: float, revisions: int, mass_deleted_keys: int = 0
 ) -> int:
-    """Return how many of the `revisions_to_compact` revisions leave every member room on its disk, even during
-    a snapshot.
-    """
+    """Return how many of `revisions` can be compacted without filling a disk, even during a snapshot."""
     # NOSPACE stops the writes at the quota, but not the copies.
-    room = max(0, free_bytes) + inputs.disk_bytes_beyond_quota
-    backlog = HistoryToCompact(
-        revisions_to_compact,
-        revisions_to_compact,
-        inputs.keys_per_revision,
-        mass_deleted_keys,
-        assume_snapshot=True,
+    disk_bytes = max(0, free_bytes) + inputs.disk_bytes_beyond_quota
+    history = replace(_history_of(inputs, revisions, mass_deleted_keys), assume_snapshot=True)
+    return _revisions_fitting(inputs, _MAX_COPY_SHARE * disk_bytes, history)
+
+
+def _history_of(
+    inputs: CompactionInputs, revisions: int, mass_deleted_keys: int
+) -> HistoryToCompact:
+    """Describe a history of so many `revisions`, all of which are to be compacted."""
+    return HistoryToCompact(
+        revisions_to_compact=revisions,
+        total_revisions=revisions,
+        keys_per_revision=inputs.keys_per_revision,
+        mass_deleted_keys=mass_deleted_keys,
     )
-    return _fitting(inputs, _MARGIN * room, backlog)
 
 
-def _fitting(inputs: CompactionInputs, free_bytes: float, backlog: HistoryToCompact) -> int:
-    """Return how many revisions of the backlog can be compacted with `free` bytes for the copies."""
-    return allowed_compaction(
-        CompactionSpace(free_bytes=free_bytes, values=inputs.live_values), backlog
-    ).revisions
+def _revisions_fitting(
+    inputs: CompactionInputs, copy_bytes: float, history: HistoryToCompact
+) -> int:
+    """Return how many revisions of `history` can be compacted if the copies may take `copy_bytes`."""
+    space = CompactionSpace(free_bytes=copy_bytes, values=inputs.live_values)
+    return allowed_compaction(space, history).revisions
 
 
 def _is_others_turn(growth: GrowthTracker, inputs: CompactionInputs) -> bool:
     """Whether another client is about to compact, or the regular compactor is to have its round."""
     if inputs.announced_revision > inputs.compacted_revision:
-        return growth.age_of_revision(inputs.election_key_mod_revision) < _ANNOUNCED_AHEAD
+        return (
+            growth.age_of_revision(inputs.election_key_mod_revision) < _ANNOUNCEMENT_VALID_SECONDS
+        )
     # No compactor has ever written the election's key, or our own steps have not reached their goal.
     if not inputs.election_key_version or inputs.has_steps_left:
         return False
-    # Each write of the key costs the regular compactor a round. So while there is time, let it win one first.
+    # Our write of the key makes the API server skip a compaction. So while there is time, let it go first.
     return growth.should_wait_for_regular_round(inputs.retention, inputs.election_key_mod_revision)

@@ -1,7 +1,10 @@
-"""Sends an early compaction, as an extra round of the election that API servers use.
+"""Sends an early compaction, as an extra round of the election by which API servers agree on compactions.
 
-Compactors compete by a compare-and-swap on the key compact_rev_key, and the winner of a *round* compacts. So
-several replicas can run at once, and the API servers learn from the key which history is gone.
+Each kube-apiserver tries, at an interval, to write a revision to the key compact_rev_key by a compare-and-swap
+on the key's version. The winner of that round compacts to the revision. We take part in the same way, so that
+several of our replicas can run at once, and the API servers learn from the key which history is gone.
+
+A compaction cannot be undone, so it is sent only after a check that the members hold the same data.
 """
 
 from __future__ import annotations
@@ -33,11 +36,10 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Compare, DeleteOp
 from etcdmaint.health.consistency import RECOUNT_AFTER_SECONDS, MembersDiffer, require_same_data
 
+# Short, because a member that is being defragmented must not delay the round.
 COMPARISON_TIMEOUT_SECONDS = 1.0
-"""Seconds to compare the members' data. One that is being defragmented must not delay the round."""
-# Seconds.
 RETRY_SECONDS = 10.0
-_RIGHTS_INTERVAL = 600.0
+_RIGHTS_CHECK_INTERVAL_SECONDS = 600.0
 
 
 class EarlyCompactor:
@@ -46,29 +48,44 @@ class EarlyCompactor:
     def __init__(self, clock: Clock, timeout: float) -> None:
         self._clock = clock
         self._timeout = timeout
-        self._compared_at = self._retry_at = self._rights_at = -math.inf
+        self._costly_checks_passed_at = -math.inf
+        self._rights_check_due_at = -math.inf
+        # An error that `start_compaction` repeats, without asking etcd, until `_retry_at`.
         self._refusal: EtcdmaintError | None = None
-        self._is_root = True
+        self._retry_at = -math.inf
+        self._may_be_root = True
 
     async def check_rights(self, member: MemberClient) -> None:
-        """Raise PermissionDenied unless this user may compact, and write the key. It changes nothing."""
-        if self._clock.monotonic() < self._rights_at:
+        """Raise PermissionDenied unless this user may compact, and write compact_rev_key. Changes nothing.
+
+        A success holds for ten minutes. If etcd fails otherwise, the check is due again in ten seconds.
+        """
+        if self._clock.monotonic() < self._rights_check_due_at:
             return
         try:
-            never = Compare.mod_revision(COMPACT_REV_KEY, -1)
-            await member.txn([never], [DeleteOp(COMPACT_REV_KEY)], timeout=self._timeout)
-            # A test compaction makes writes wait for any long read, and root needs no test. Older etcd
-            # releases let other users compact too. They count each refused `is_root` as a fault of their
-            # own, so it is not asked again after a refusal.
-            self._is_root = self._is_root and await is_root(member, self._timeout)
-            if not self._is_root:
-                with contextlib.suppress(RevisionCompacted):
-                    await member.compact(ALWAYS_COMPACTED, timeout=self._timeout)
-            self._rights_at = self._clock.monotonic() + _RIGHTS_INTERVAL
+            await self._require_right_to_write_key(member)
+            await self._require_right_to_compact(member)
+            self._rights_check_due_at = self._clock.monotonic() + _RIGHTS_CHECK_INTERVAL_SECONDS
         except (PermissionDenied, AuthenticationRequired):
             raise
         except EtcdError:
-            self._rights_at = self._clock.monotonic() + RETRY_SECONDS
+            self._rights_check_due_at = self._clock.monotonic() + RETRY_SECONDS
+
+    async def _require_right_to_write_key(self, member: MemberClient) -> None:
+        # etcd checks the permissions for a transaction's operations even if its condition is false.
+        # No key has a negative revision, so this tests the right without deleting the key.
+        never_true = Compare.mod_revision(COMPACT_REV_KEY, -1)
+        await member.txn([never_true], [DeleteOp(COMPACT_REV_KEY)], timeout=self._timeout)
+
+    async def _require_right_to_compact(self, member: MemberClient) -> None:
+        # Root may always compact. Asking for the role is preferable to a test compaction, which makes writes
+        # wait for any long read. But older etcd releases count a refused question as a server error, so a
+        # user who once was not root is not asked about again.
+        if self._may_be_root:
+            self._may_be_root = await is_root(member, self._timeout)
+        # Older releases also let other users compact, so only the test can tell.
+        if not self._may_be_root:
+            await _test_right_to_compact(member, self._timeout)
 
     async def start_compaction(
         self,
@@ -78,53 +95,74 @@ class EarlyCompactor:
         silent: Collection[int],
         key_version: int | None,
     ) -> bool:
-        """Start a compaction to this revision. Return False if compact_rev_key has another version now.
+        """Start a compaction to `revision`. Return False if another compactor came first.
 
-        Without a `key_version`, it leaves that key alone, and so costs the regular compactor no round.
+        `key_version` is the version of compact_rev_key that the caller has seen, or 0 if there was no key.
+        None compacts without an election, which leaves the API servers' next round undisturbed.
 
-        It first compares the data of all members except the `silent` ones, which do not answer. Raises
-        EtcdError and MembersDiffer. A refusal is raised again for ten seconds, without asking etcd.
+        The data of all members is compared first, except that of the `silent` ones, which do not answer.
+        Raises EtcdError and MembersDiffer.
         """
         now = self._clock.monotonic()
         if self._refusal is not None and now < self._retry_at:
             raise self._refusal.with_traceback(None)
-        # A thorough comparison counts each member's keys, which delays writes. So it is not made every time.
-        thorough = now - self._compared_at > RECOUNT_AFTER_SECONDS
+        # Counting each member's keys and testing the right to compact both delay writes, so neither is done
+        # every time.
+        are_costly_checks_due = now - self._costly_checks_passed_at > RECOUNT_AFTER_SECONDS
         try:
             await require_same_data(
-                cluster, timeout=COMPARISON_TIMEOUT_SECONDS, skip=silent, thorough=thorough
+                cluster,
+                timeout=COMPARISON_TIMEOUT_SECONDS,
+                skip=silent,
+                thorough=are_costly_checks_due,
             )
-            won = await run_early_round(member, revision, key_version, thorough, self._timeout)
+            won = await run_early_round(
+                member, revision, key_version, are_costly_checks_due, self._timeout
+            )
         except (MembersDiffer, PermissionDenied) as error:
             self._refusal = error
             self._retry_at = self._clock.monotonic() + RETRY_SECONDS
             raise
-        if won and thorough:
-            self._compared_at = now
+        if won and are_costly_checks_due:
+            self._costly_checks_passed_at = now
         return won
 
 
 async def run_early_round(
     member: MemberClient, revision: int, key_version: int | None, check_right: bool, timeout: float
 ) -> bool:
-    """Run one round of the election, compact if it is won, and return whether it was.
+    """Compact to `revision`, by an election where one is needed. Return whether we have compacted.
 
-    `check_right` first tests the right to compact: a winner without it would only block the others.
+    `key_version` is as for `start_compaction`. With `check_right`, the right to compact is tested before the
+    election, because a winner without it would only block the others.
     """
     key, head = await read_key(member, timeout=timeout)
-    if revision > head or key_version not in (None, key.version if key else 0):
+    current_version = key.version if key else 0
+    another_has_won = key_version is not None and key_version != current_version
+    if revision > head or another_has_won:
         return False
-    # `announced_revision` is the revision to which the last winner has announced its compaction.
+    # The revision in the key must never go back. If the last winner has announced ours or a later one, it may
+    # still have died before it compacted, so we compact without writing the key.
     if key_version is None or (announced_revision(key, head) or 0) >= revision:
-        # The key must not go back. The winner that wrote it may have died before it compacted.
-        with contextlib.suppress(RevisionCompacted):
+        try:
             await member.compact(revision, timeout=timeout)
-            return True
-        return False
+        except RevisionCompacted:
+            return False
+        return True
     if check_right:
-        with contextlib.suppress(RevisionCompacted):
-            await member.compact(ALWAYS_COMPACTED, timeout=timeout)
-    outcome = await run_round(member, ElectionState(key_version, revision), timeout=timeout)
+        await _test_right_to_compact(member, timeout)
+    state = ElectionState(version=key_version, revision=revision)
+    outcome = await run_round(member, state, timeout=timeout)
     if outcome.error is not None:
         raise outcome.error
+    # RAW means that NOSPACE has refused the write of the key, and that we have compacted without it.
     return outcome.result in (RoundResult.WON, RoundResult.RAW)
+
+
+async def _test_right_to_compact(member: MemberClient, timeout: float) -> None:
+    """Raise PermissionDenied unless this user may compact. Drops no history.
+
+    For the revision -1 (`ALWAYS_COMPACTED`), etcd checks the user and answers that it is compacted.
+    """
+    with contextlib.suppress(RevisionCompacted):
+        await member.compact(ALWAYS_COMPACTED, timeout=timeout)

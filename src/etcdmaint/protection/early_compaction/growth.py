@@ -1,14 +1,16 @@
-"""Measures how fast etcd grows, and plans when to compact early, how far, and when to sample. Pure.
+"""Measures how fast etcd grows, and works out when to compact its history early, and how far. Does no I/O.
 
-`Prevention` adds the samples. A *cut* is the sample up to whose revision history is to be dropped.
+The regular compactor, usually kube-apiserver, compacts every five minutes by default, and keeps one to two such
+intervals of history. A fast writer can fill the quota sooner. Compacting early prevents that, but takes history
+from watchers, and makes the regular compactor skip its next round. So it is done as late as is safe.
 
-A compaction walks the old live keys first, so it frees its pages at its end, and the next one cannot begin
-before. History therefore peaks at the rate of growth times the history kept and the time of two compactions.
-It is shortened as late as that allows, so that the regular compaction comes first where it can.
+A compaction frees its pages only at its end, and the next one cannot begin before. So history peaks at what is
+written during the time that is kept plus two compactions: at 5 MB/s, with 60 s kept and compactions of 20 s,
+that is 500 MB. The aim is to stay below 80 % of the quota (`NEARLY_FULL_SHARE`). If the peak would exceed 90 %
+(`HEADROOM_LIMIT`), the situation is called critical, and less history is kept.
 
-The *regular compactor* is the one that compacts at an interval, usually kube-apiserver.
-`NEARLY_FULL_SHARE` is 80 % of the quota, and `HEADROOM_LIMIT` 90 %. The *used* bytes are those in use, plus
-free pages that the writes cannot use.
+`GrowthTracker` has three parts, in this order: `add` records samples, the properties and short methods predict
+from them, and `choose_goal` picks the sample up to whose revision history is to be dropped.
 """
 
 from __future__ import annotations
@@ -21,23 +23,25 @@ from etcdmaint.health.room.filling import seconds_that_fit, seconds_until_full
 from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE
 
 # Seconds from a sample until etcd begins a compaction, and from its end until the pages can be used.
-_REACTION = 3.0
+_REACTION_SECONDS = 3.0
 # A compaction may take this much longer than the last ones.
-_SLOWDOWN = 1.5
+_SLOWDOWN_FACTOR = 1.5
 # Seconds over which the rate of growth is averaged.
-_WINDOW = 15.0
+_RATE_WINDOW_SECONDS = 15.0
 # Seconds over which a mean hardly depends on how late a member has answered.
-_LONG_WINDOW = 60.0
+_LONG_WINDOW_SECONDS = 60.0
 # The smoothed rate of a steady writer can differ from its mean by this factor.
-_JITTER = 1.25
-_SHORTEST_PAUSE = 0.5
+_STEADY_RATE_TOLERANCE = 1.25
+_MIN_PAUSE_SECONDS = 0.5
 _SAMPLES_TO_QUOTA = 20
 _MAX_SAMPLES = 192
-# A regular compactor keeps two intervals of history at most. After a restart, it wins within three.
+# kube-apiserver's default --etcd-compaction-interval.
+_DEFAULT_REGULAR_INTERVAL_SECONDS = 300.0
+# A regular compactor keeps two intervals of history at most. After a restart, it compacts within three.
 _REGULAR_INTERVALS = 3
 # Shares of the quota: how far below its threshold a compaction aims, and the least that is worth one.
-_RELIEF = 0.08
-_MIN_GAIN = 0.01
+_MARGIN_SHARE = 0.08
+_MIN_FREED_SHARE = 0.01
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,12 +61,12 @@ class Retention:
     @property
     def assumed_regular_interval(self) -> float:
         """The regular compactor's interval, or else kube-apiserver's default."""
-        return self.known_regular_interval or 300.0
+        return self.known_regular_interval or _DEFAULT_REGULAR_INTERVAL_SECONDS
 
 
 @dataclass(frozen=True, slots=True)
 class GrowthSample:
-    """At the time `at`, etcd had reached `revision`, and about `written_bytes` bytes since the first sample."""
+    """At the time `at`, etcd was at `revision`, and `written_bytes` had been written since the first sample."""
 
     at: float
     revision: int
@@ -70,26 +74,30 @@ class GrowthSample:
 
 
 class GrowthTracker:
-    """The recent past of one cluster, as its fullest member reports it.
-
-    `bytes_per_second` is in bytes a second, and `written_bytes` is its sum since the first sample. The
-    caller sets `compaction_seconds`, and the `new_object_share` of the writes that stays live.
-    `unusable_free_bytes` are the fragmented free bytes, which the writes cannot use. `is_extrapolated` says
-    that the last sample did not show what was written, so that `written_bytes` has grown by a rate.
-    """
+    """The recent growth of one cluster, as its fullest member reports it. Times are monotonic seconds."""
 
     def __init__(self) -> None:
-        self.bytes_per_second = self.written_bytes = self.compaction_seconds = (
-            self.new_object_share
-        ) = 0.0
-        self._samples: list[GrowthSample] = []
-        self._last: MemberStatus | None = None
-        self._at = self.revisions_per_second = 0.0
-        self._used = self._quota = 0
-        # Whether only one status was added so far.
-        self._is_first = False
+        # The caller measures and sets these two.
+        self.compaction_seconds = 0.0
+        """How long the next compaction is expected to take."""
+        self.new_object_share = 0.0
+        """The share of the writes that creates new objects, which no compaction frees."""
+
+        # Only `add` changes the rest.
+        self.bytes_per_second = 0.0
+        self.revisions_per_second = 0.0
+        self.written_bytes = 0.0
+        """The bytes written since the first sample. A compaction does not lower this."""
         self.is_extrapolated = False
+        """Whether the last status did not show the writes, so that they were estimated from a rate."""
         self.unusable_free_bytes = 0
+        """The free pages in the file that are too fragmented for the writes."""
+        self._samples: list[GrowthSample] = []
+        self._last_status: MemberStatus | None = None
+        self._now = 0.0
+        self._used_bytes = 0  # dbSizeInUse, plus the free pages that the writes do not use
+        self._quota = 0
+        self._has_only_one_status = False
         # The free bytes at the last sample, if the file had grown then.
         self._free_while_growing: int | None = None
 
@@ -108,34 +116,34 @@ class GrowthTracker:
         It is then taken from `write_rate` (bytes a second), or else from the number of revisions. Without
         /metrics, another client's compaction is not seen, and its copies can pass for a burst.
         """
-        last = self._last
-        seconds = max(at - self._at, 0.001)
-        self._last = status
-        self._at = at
+        last = self._last_status
+        seconds = max(at - self._now, 0.001)
+        self._last_status = status
+        self._now = at
         self._quota = quota or 0
-        self._is_first = last is None
+        self._has_only_one_status = last is None
         self.is_extrapolated = True
         revision = status.header.revision
         if last is not None and last.header.member_id == status.header.member_id:
             if revision < last.header.revision:
                 self._samples.clear()  # restored from a snapshot
             revisions = max(0, revision - last.header.revision)
-            grown: float = status.db_size_in_use - last.db_size_in_use
-            self._update_used(status, grew=status.db_size > last.db_size and grown >= 0)
+            grown_bytes: float = status.db_size_in_use - last.db_size_in_use
+            self._update_used(status, grew=status.db_size > last.db_size and grown_bytes >= 0)
             if not revisions:
-                grown = 0
+                grown_bytes = 0
             elif obscured and write_rate is not None:
-                grown = write_rate * seconds
-            elif (obscured or grown < 0) and self.revisions_per_second:
+                grown_bytes = write_rate * seconds
+            elif (obscured or grown_bytes < 0) and self.revisions_per_second:
                 # Assume the recent number of bytes for each revision.
-                grown = revisions * self.bytes_per_second / self.revisions_per_second
+                grown_bytes = revisions * self.bytes_per_second / self.revisions_per_second
             else:
                 self.is_extrapolated = False
-            self.written_bytes += max(0, grown)
+            self.written_bytes += max(0, grown_bytes)
             # Under NOSPACE the writers only wait, and go on at the same rate afterwards.
             # A status lists the armed alarms in `errors`.
             if not (status.errors and last.errors):
-                self._average(max(0, grown) / seconds, revisions / seconds, seconds)
+                self._update_rates(max(0, grown_bytes) / seconds, revisions / seconds, seconds)
         else:
             # The first sample of this member. Another member's sizes cannot be compared with it.
             self.unusable_free_bytes = 0
@@ -146,9 +154,12 @@ class GrowthTracker:
             self._samples.append(GrowthSample(at, revision, self.written_bytes))
             self._thin_out()
 
-    def _average(self, rate: float, revision_rate: float, seconds: float) -> None:
-        # A burst counts almost at once, and its end only in time.
-        weight = min(1.0, seconds / (_REACTION if rate > self.bytes_per_second else _WINDOW))
+    def _update_rates(self, rate: float, revision_rate: float, seconds: float) -> None:
+        # Underestimating the rate risks NOSPACE, so the average rises quickly and falls slowly.
+        weight = min(
+            1.0,
+            seconds / (_REACTION_SECONDS if rate > self.bytes_per_second else _RATE_WINDOW_SECONDS),
+        )
         self.bytes_per_second += (rate - self.bytes_per_second) * weight
         self.revisions_per_second += (revision_rate - self.revisions_per_second) * weight
 
@@ -163,12 +174,12 @@ class GrowthTracker:
             self.unusable_free_bytes = min(free, self._free_while_growing)
         self.unusable_free_bytes = min(self.unusable_free_bytes, free)
         self._free_while_growing = free if grew else None
-        self._used = status.db_size_in_use + (free if grew else self.unusable_free_bytes)
+        self._used_bytes = status.db_size_in_use + (free if grew else self.unusable_free_bytes)
 
     @property
     def seconds_until_pages_freed(self) -> float:
         """Seconds from the decision to compact until the freed pages can be used."""
-        return _REACTION + _SLOWDOWN * self.compaction_seconds
+        return _REACTION_SECONDS + _SLOWDOWN_FACTOR * self.compaction_seconds
 
     @property
     def seconds_until_full(self) -> float:
@@ -176,29 +187,29 @@ class GrowthTracker:
         return self.seconds_until_full_at(self.bytes_per_second)
 
     def seconds_until_full_at(self, rate: float) -> float:
-        """Return the seconds until the quota is reached at `bytes_per_second` bytes a second."""
-        return seconds_until_full(self._quota - self._used, history_rate=rate if self._quota else 0)
+        """Return the seconds until the quota is reached at `rate` bytes a second."""
+        return seconds_until_full(
+            self._quota - self._used_bytes, history_rate=rate if self._quota else 0
+        )
 
     def seconds_until_next_sample(self, longest: float) -> float:
         """Return the seconds until the next sample: a twentieth of the time until a compaction must begin."""
-        if self._is_first and 2 * self._used > self._quota > 0:
-            return min(longest, _REACTION)  # the rate is not known yet
-        return min(
-            longest,
-            max(
-                _SHORTEST_PAUSE,
-                (self.seconds_until_full - self.seconds_until_pages_freed) / _SAMPLES_TO_QUOTA,
-            ),
-        )
+        is_over_half_full = self._quota > 0 and self._used_bytes > self._quota / 2
+        if self._has_only_one_status and is_over_half_full:
+            return min(longest, _REACTION_SECONDS)  # the rate is not known yet
+        spare_seconds = self.seconds_until_full - self.seconds_until_pages_freed
+        return min(longest, max(_MIN_PAUSE_SECONDS, spare_seconds / _SAMPLES_TO_QUOTA))
 
     def age_of_revision(self, revision: int) -> float:
         """Return the seconds for which this revision is known to have existed."""
-        return next((self._at - s.at for s in self._samples if s.revision >= revision), 0.0)
+        return next((self._now - s.at for s in self._samples if s.revision >= revision), 0.0)
 
     @property
     def will_be_nearly_full(self) -> bool:
         """Whether etcd is nearly full by the end of a compaction that begins now."""
-        return bool(self._quota) and self._used_after(1) > NEARLY_FULL_SHARE * self._quota
+        return (
+            bool(self._quota) and self._used_after_compactions(1) > NEARLY_FULL_SHARE * self._quota
+        )
 
     def may_fill_before_regular_round(self, retention: Retention) -> bool:
         """Whether etcd may be full before the regular compactor has had another round."""
@@ -210,17 +221,17 @@ class GrowthTracker:
     @property
     def bytes_free_for_copies(self) -> float:
         """The bytes of the quota that are still free by the end of a compaction that begins now."""
-        return self._quota - self._used_after(1)
+        return self._quota - self._used_after_compactions(1)
 
     def is_worth_compacting_since(self, revision: int) -> bool:
         """Whether enough was written since a revision to be worth a compaction."""
-        return self.bytes_written_since(revision) >= _MIN_GAIN * self._quota
+        return self.bytes_written_since(revision) >= _MIN_FREED_SHARE * self._quota
 
     @property
     def unchecked_copy_limit_bytes(self) -> float:
-        """The bytes that an unchecked compaction may copy: up to the usual limit, or half of what is left."""
-        free = self._quota - self._used
-        return max(float(HEADROOM_LIMIT) * self._quota - self._used, free / 2)
+        """The bytes that a compaction may copy unchecked: up to 90 % of the quota, or half of what is free."""
+        free = self._quota - self._used_bytes
+        return max(float(HEADROOM_LIMIT) * self._quota - self._used_bytes, free / 2)
 
     def writes_exceed_copy_limit(self, compacted_revision: int) -> bool:
         """Whether the writes since `compacted_revision` are more than a compaction may copy."""
@@ -233,10 +244,12 @@ class GrowthTracker:
         return self.written_bytes - self._written_at(revision)
 
     def should_wait_for_regular_round(self, retention: Retention, key_revision: int) -> bool:
-        """Whether to wait for the regular compactor, if compact_rev_key was written at this revision.
+        """Whether to let the regular compactor go first, if compact_rev_key was written at `key_revision`.
 
-        Each write of that key costs it a round, whoever made the write. So unless the quota is near, the
-        key is left alone until a regular compactor would have won.
+        Compactors elect one of them by writing that key, and each skips a round after another has written it.
+        Frequent early compactions could thus keep the regular one from ever running. So unless etcd may fill
+        meanwhile, we leave the key alone for three intervals, in which a running compactor would have
+        compacted.
         """
         waited = (
             self.age_of_revision(key_revision)
@@ -245,177 +258,212 @@ class GrowthTracker:
         return not (waited or self.may_fill_before_regular_round(retention))
 
     def overdue_regular_revision(self, retention: Retention, compacted_revision: int) -> int:
-        """Return the revision to which the regular compactor would compact, if it has lost a round; else 0.
+        """Return the revision to which the regular compactor would compact if it is overdue, and otherwise 0.
 
-        It keeps two intervals of history at most, unless early compactions have cost it rounds. If etcd takes
-        writes with more history than that, NOSPACE would not have stopped this writer without them. Only a
-        known interval shows that. History of over three intervals has another cause, and needs steps.
+        It keeps two intervals of history at most. So history that is two to three intervals old (10 to 15
+        minutes by default) suggests that our compaction has made it skip a round. Still older history has
+        another cause, and may be too much for one compaction. All this can be told only from a known interval.
         """
         interval = retention.known_regular_interval
-        if not (
-            interval and self.will_be_nearly_full and self.may_fill_before_regular_round(retention)
-        ):
+        is_in_danger = self.will_be_nearly_full and self.may_fill_before_regular_round(retention)
+        if not (interval and is_in_danger):
             return 0
-        oldest = self._revision_at(_REGULAR_INTERVALS * interval)
-        if not oldest <= compacted_revision <= self._revision_at(2 * interval):
+        three_intervals_ago = self._revision_at(_REGULAR_INTERVALS * interval)
+        if not three_intervals_ago <= compacted_revision <= self._revision_at(2 * interval):
             return 0
-        cut = self._revision_at(interval)
-        return cut if self.age_of_revision(cut) >= retention.keep_seconds_when_critical else 0
+        one_interval_ago = self._revision_at(interval)
+        keeps_enough = (
+            self.age_of_revision(one_interval_ago) >= retention.keep_seconds_when_critical
+        )
+        return one_interval_ago if keeps_enough else 0
+
+    def _latest_sample_aged(self, seconds: float) -> GrowthSample | None:
+        """Return the latest sample that is at least so many seconds old, or None."""
+        return _latest(*(each for each in self._samples if self._now - each.at >= seconds))
 
     def _revision_at(self, age: float) -> int:
         """Return the latest revision that is `age` seconds old, or 0 if nothing shows it.
 
-        Before the first sample, it is estimated from the fastest writes since, and only while they are steady.
-        A pause of the writer would make its history seem old.
+        For a time before the first sample, it is extrapolated backwards. Too low a rate would make young
+        history seem old, so this takes the highest mean rate since the first sample, and only if the writes are
+        steady.
         """
-        if sample := _latest(*(each for each in self._samples if self._at - each.at >= age)):
+        if sample := self._latest_sample_aged(age):
             return sample.revision
         first = self._samples[0]
-        span = self._at - first.at
-        means = [
+        sampled_seconds = self._now - first.at
+        mean_rates = [
             (each.revision - first.revision) / (each.at - first.at)
             for each in self._samples
-            if each.at - first.at >= max(_WINDOW, min(span / 2, _LONG_WINDOW))
+            if each.at - first.at
+            >= max(_RATE_WINDOW_SECONDS, min(sampled_seconds / 2, _LONG_WINDOW_SECONDS))
         ]
-        if not (means and max(means) / _JITTER < self.revisions_per_second < 2 * max(means)):
+        if not mean_rates:
             return 0
-        rate = max(*means, self.revisions_per_second / _JITTER)
-        return max(0, first.revision - int(rate * (age - span)))
+        is_steady = (
+            max(mean_rates) / _STEADY_RATE_TOLERANCE
+            < self.revisions_per_second
+            < 2 * max(mean_rates)
+        )
+        if not is_steady:
+            return 0
+        rate = max(*mean_rates, self.revisions_per_second / _STEADY_RATE_TOLERANCE)
+        return max(0, first.revision - int(rate * (age - sampled_seconds)))
 
     def choose_goal(self, retention: Retention, compacted_revision: int) -> GrowthSample | None:
-        """Return the cut to compact to now, or None. `compacted_revision` is the revision compacted so far.
+        """Return the sample up to whose revision history should be dropped now, or None to wait.
 
-        The first cut aims below 80 % of the quota, and keeps the normal history. If that is critical, a later
-        cut that keeps less may replace it. The result is then moved up to the regular compactor's cut, if that
-        is later.
+        `compacted_revision` is the revision to which history is compacted so far. There are three candidates,
+        and the latest wins: one that aims below 80 % of the quota and keeps the normal history, one that keeps
+        less if the situation is critical, and the one that the regular compactor would choose. The last alone
+        is no reason to compact.
         """
         if not self.will_be_nearly_full:
             return None
-        compacted_revision = max(
-            compacted_revision, 1
-        )  # the empty store: a compaction to it cannot be seen
-        keep = retention.keep_seconds
+        # Revision 1 is the empty store, so it counts as compacted.
+        compacted_revision = max(compacted_revision, 1)
+        keep_seconds = retention.keep_seconds
         if not self.may_fill_before_regular_round(retention):
             # There is time, so begin only for history that a regular compactor would have dropped by now.
-            keep = max(keep, _REGULAR_INTERVALS * retention.assumed_regular_interval)
-        cut = self._cut(float(NEARLY_FULL_SHARE), keep, compacted_revision, retention)
-        if self._is_critical(retention, compacted_revision, cut):
-            keep = retention.keep_seconds_when_critical
-            cut = _latest(
-                cut, self._cut(float(HEADROOM_LIMIT), keep, compacted_revision, retention)
+            keep_seconds = max(
+                keep_seconds, _REGULAR_INTERVALS * retention.assumed_regular_interval
             )
-        if cut is None or self._is_better_soon(cut, keep):
+        goal = self._goal_below(
+            float(NEARLY_FULL_SHARE), keep_seconds, compacted_revision, retention
+        )
+        if self._is_critical(retention, compacted_revision, goal):
+            keep_seconds = retention.keep_seconds_when_critical
+            goal = _latest(
+                goal,
+                self._goal_below(
+                    float(HEADROOM_LIMIT), keep_seconds, compacted_revision, retention
+                ),
+            )
+        if goal is None or self._is_better_soon(goal, keep_seconds):
             return None
-        return _latest(cut, self._regular_cut(retention, compacted_revision))
+        return _latest(goal, self._regular_goal(retention, compacted_revision))
 
-    def bytes_freed_by(self, cut: GrowthSample, compacted_revision: int) -> float:
+    def bytes_freed_by(self, goal: GrowthSample, compacted_revision: int) -> float:
         """Return the bytes written between a revision and a sample, as far as the samples go back."""
-        return cut.written_bytes - self._written_at(compacted_revision)
+        return goal.written_bytes - self._written_at(compacted_revision)
 
-    def _used_after(self, compactions: int) -> float:
+    def _used_after_compactions(self, compactions: int) -> float:
         """Return the bytes used after the time of so many compactions, if these free nothing."""
-        return self._used + compactions * self.seconds_until_pages_freed * self.bytes_per_second
+        return (
+            self._used_bytes + compactions * self.seconds_until_pages_freed * self.bytes_per_second
+        )
 
     def _is_critical(
-        self, retention: Retention, compacted_revision: int, cut: GrowthSample | None
+        self, retention: Retention, compacted_revision: int, goal: GrowthSample | None
     ) -> bool:
-        """Whether the normal history does not fit, and the next chance to keep less would come too late."""
+        """Whether to keep less history than normal, because compacting only to `goal` would not be enough.
+
+        That is so if the normal history does not fit at this write rate, and etcd would pass 90 % of its quota
+        before the compaction after this one has ended. `goal` is None if no history is old enough to be
+        dropped.
+        """
         if not self._samples or not self.may_fill_before_regular_round(retention):
             return False
         written_at_compacted = self._written_at(compacted_revision)
-        room_for_history = self._quota - self._used + self.written_bytes - written_at_compacted
-        # A cut is a sample. So what was written between two stays until the later one is old enough.
+        room_for_history = (
+            self._quota - self._used_bytes + self.written_bytes - written_at_compacted
+        )
+        # We compact only to sampled revisions. So what was written between two samples stays until the later
+        # one is old enough, and takes room meanwhile.
         room_for_history -= sum(
             after.written_bytes - before.written_bytes
             for before, after in pairwise(self._samples)
-            if before.at <= self._at - retention.keep_seconds < after.at
+            if before.at <= self._now - retention.keep_seconds < after.at
         )
-        # New objects that lie between the history are copied when it goes. So waiting for it costs more room.
+        # A compaction copies the new objects that share a page with old revisions. That takes both, so the
+        # rarer one is taken as the measure: with 10 % or 90 % of new objects, 10 % of the writes are copied.
         copied_share = min(self.new_object_share, 1 - self.new_object_share)
-        # Not critical if the writes of the normal retention and of two compactions fit, together with their
-        # copies.
-        if retention.keep_seconds + 2 * self.seconds_until_pages_freed <= seconds_that_fit(
-            HEADROOM_LIMIT * room_for_history, (1 + 2 * copied_share) * self.bytes_per_second
-        ):
+        needed_seconds = retention.keep_seconds + 2 * self.seconds_until_pages_freed
+        rate_with_copies = (1 + 2 * copied_share) * self.bytes_per_second
+        if needed_seconds <= seconds_that_fit(HEADROOM_LIMIT * room_for_history, rate_with_copies):
             return False
-        # The most that is used: at the end of this compaction, with its copies, or at the end of the next one,
-        # less the history that the cut frees.
-        peak = self._used_after(1) + copied_share * (self.written_bytes - written_at_compacted)
-        if cut is not None:
-            peak = max(
-                peak,
-                self._used_after(2)
-                - (1 - self.new_object_share) * (cut.written_bytes - written_at_compacted),
+        # Usage peaks at the end of this compaction, with its copies, or at the end of the next one.
+        peak = self._used_after_compactions(1) + copied_share * (
+            self.written_bytes - written_at_compacted
+        )
+        if goal is not None:
+            freed_bytes = (1 - self.new_object_share) * self.bytes_freed_by(
+                goal, compacted_revision
             )
+            peak = max(peak, self._used_after_compactions(2) - freed_bytes)
         return peak > HEADROOM_LIMIT * self._quota
 
-    def _cut(
-        self, threshold: float, keep: float, compacted_revision: int, retention: Retention
+    def _goal_below(
+        self, quota_share: float, keep_seconds: float, compacted_revision: int, retention: Retention
     ) -> GrowthSample | None:
-        """Return the oldest cut that brings etcd well below `threshold`, a share of the quota.
+        """Return the oldest sample that as a goal brings etcd below `quota_share`, a share of the quota.
 
-        If there is none, take the newest. A cut leaves at least `keep` seconds of history. Return None if no
-        sample is that old, or the cut frees too little.
+        Only samples that are `keep_seconds` seconds old qualify. If none of them frees enough, take the newest.
+        Return None if none is that old, or if the result frees too little to be worth a compaction.
         """
-        allowed = [
-            s for s in self._samples if s.revision > compacted_revision and self._at - s.at >= keep
+        old_enough = [
+            s
+            for s in self._samples
+            if s.revision > compacted_revision and self._now - s.at >= keep_seconds
         ]
-        if not allowed:
+        if not old_enough:
             return None
-        # How much is older than the samples shows only when it is gone.
+        # The size of the history from before the first sample is unknown until it is gone. Dropping it may
+        # be enough, so try that first if there is time.
         has_unsampled_history = compacted_revision < self._samples[0].revision
         if has_unsampled_history and not self.may_fill_before_regular_round(retention):
-            return allowed[0]
-        # The next compaction can begin when this one has ended, and takes as long. The first may take longer
-        # than was estimated.
-        relief = max(
-            (1 + has_unsampled_history) * _RELIEF * self._quota,
-            self.seconds_until_pages_freed * self.bytes_per_second,
-        )
-        excess = self._used_after(1) + relief - threshold * self._quota
+            return old_enough[0]
+        margin_bytes = _MARGIN_SHARE * self._quota
+        if has_unsampled_history:
+            margin_bytes *= 2  # This first compaction may take longer than was estimated.
+        # The next compaction can begin only when this one has ended, so its writes must fit too.
+        margin_bytes = max(margin_bytes, self.seconds_until_pages_freed * self.bytes_per_second)
+        bytes_to_free = self._used_after_compactions(1) + margin_bytes - quota_share * self._quota
         written_at_compacted = self._written_at(compacted_revision)
-        cut = next(
-            (each for each in allowed if each.written_bytes - written_at_compacted >= excess),
-            allowed[-1],
+        sufficient = (
+            each
+            for each in old_enough
+            if each.written_bytes - written_at_compacted >= bytes_to_free
         )
-        return (
-            cut
-            if has_unsampled_history
-            or cut.written_bytes - written_at_compacted >= _MIN_GAIN * self._quota
-            else None
-        )
+        goal = next(sufficient, old_enough[-1])
+        is_worthwhile = goal.written_bytes - written_at_compacted >= _MIN_FREED_SHARE * self._quota
+        return goal if has_unsampled_history or is_worthwhile else None
 
-    def _is_better_soon(self, cut: GrowthSample, keep: float) -> bool:
-        """Whether the next sample frees much more, and is old enough before a compaction to this one ends.
+    def _is_better_soon(self, goal: GrowthSample, keep_seconds: float) -> bool:
+        """Whether to wait until the sample after `goal` is old enough, because it frees much more.
 
-        That is so when a burst has begun between two samples that are far apart.
+        That is so when a burst has begun between two samples that are far apart. A compaction that began now
+        would free little, and would still be running when the useful one could begin.
         """
-        next_sample = next((each for each in self._samples if each.at > cut.at), cut)
-        wait = next_sample.at + keep - self._at
+        next_sample = next((each for each in self._samples if each.at > goal.at), goal)
+        seconds_until_old_enough = next_sample.at + keep_seconds - self._now
         # The next decision comes with the next sample, which is about as far away as the last one was.
-        delay = max(wait, self._at - self._samples[-2:][0].at)
-        # The later cut must free more than is written during that delay and half a compaction.
-        is_worth_waiting = next_sample.written_bytes - cut.written_bytes > self.bytes_per_second * (
-            delay + self.compaction_seconds / 2
+        previous_sample = self._samples[-2] if len(self._samples) > 1 else self._samples[0]
+        delay_seconds = max(seconds_until_old_enough, self._now - previous_sample.at)
+        extra_freed_bytes = next_sample.written_bytes - goal.written_bytes
+        written_meanwhile = self.bytes_per_second * (delay_seconds + self.compaction_seconds / 2)
+        is_worth_waiting = extra_freed_bytes > written_meanwhile
+        in_time = self.seconds_until_full > delay_seconds + self.seconds_until_pages_freed
+        return (
+            is_worth_waiting and in_time and 0 < seconds_until_old_enough < self.compaction_seconds
         )
-        in_time = self.seconds_until_full > delay + self.seconds_until_pages_freed
-        return is_worth_waiting and in_time and 0 < wait < self.compaction_seconds
 
-    def _regular_cut(self, retention: Retention, compacted_revision: int) -> GrowthSample | None:
-        """Return the cut to which the regular compactor would compact, or None.
+    def _regular_goal(self, retention: Retention, compacted_revision: int) -> GrowthSample | None:
+        """Return the sample to which the regular compactor would compact, or None.
 
-        Each early round makes the regular compactor skip its own, so doing its work too lets the early rounds
-        end. Where none is known to run, that is done only if it leaves one the time to win again.
+        Our compaction makes it skip its next round, so unless we do its work too, we would soon have to compact
+        again. If no such compactor is known to run, that is done only for a fast writer, and only if it makes
+        room for three intervals of writes, in which one could take over.
         """
         age = max(retention.keep_seconds, retention.assumed_regular_interval)
-        cut = _latest(*(each for each in self._samples if self._at - each.at >= age))
-        if cut is None or retention.known_regular_interval:
-            return cut
-        room = self._quota - self._used + self.bytes_freed_by(cut, compacted_revision)
+        goal = self._latest_sample_aged(age)
+        if goal is None or retention.known_regular_interval:
+            return goal
+        room = self._quota - self._used_bytes + self.bytes_freed_by(goal, compacted_revision)
         enough = (
             room > _REGULAR_INTERVALS * retention.assumed_regular_interval * self.bytes_per_second
         )
-        return cut if enough and self.may_fill_before_regular_round(retention) else None
+        return goal if enough and self.may_fill_before_regular_round(retention) else None
 
     def _written_at(self, revision: int) -> float:
         """Return `written_bytes` as it was at a revision, or at the first sample if that came later."""
@@ -430,7 +478,7 @@ class GrowthTracker:
     def _thin_out(self) -> None:
         """With too many samples, drop the one whose neighbours are closest together for their age."""
         samples = self._samples
-        now = self._at + 1
+        now = self._now + 1
         if len(samples) > _MAX_SAMPLES:
             gaps = [
                 (b.at - a.at) / (now - b.at) for a, b in zip(samples, samples[2:], strict=False)

@@ -1,18 +1,15 @@
-"""Keeps one cluster below its quota: samples it, and starts one early compaction at a time.
+"""Keeps one etcd cluster below its quota, by compacting its history before kube-apiserver would.
 
-The protector calls `EarlyCompactionDriver.sample` in each iteration, and then `compact` while etcd
-accepts writes. This module observes and acts, and `decision` decides. Sampling goes on while a compaction runs.
+A fast writer can fill the quota between two regular compactions, and etcd then refuses all writes. This file
+samples the members, collects what `decision.decide` needs, and runs one compaction at a time. Three things can
+keep it from simply dropping the history:
 
-A compaction needs room in the quota itself, because it copies the live values of each page that it changes. So
-a large one is taken in *steps*. While a snapshot is read from a member, that member frees no pages.
+- A compaction copies the live values of each page that it changes, so a large one is split into steps.
+- While a snapshot is read from a member, that member frees no pages.
+- Without NOSPACE to stop it, a writer of large values can make the raft log exhaust a member's disk or memory.
+  `RaftLogGuard` forbids the compaction then.
 
-The *followed* member is the fullest voter. `growth.will_be_nearly_full` says that etcd is above 80 % of its
-quota by the end of a compaction that begins now, and `growth.seconds_until_pages_freed` is the seconds from a
-decision until the freed pages can be used. `_log_guard` is the `RaftLogGuard`, which forbids a
-compaction (a *hold*) if the writes that it admits could make the raft log exhaust a member's disk or memory.
-
-Each early compaction costs the regular compactor a round. Where a hold could let etcd fill for lack of it,
-`_make_up` compacts in its place.
+The caller repeats `sample` and, while etcd accepts writes, `compact`.
 """
 
 from __future__ import annotations
@@ -23,6 +20,7 @@ import math
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
+from typing import NamedTuple
 
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.clock import wait_for_event
@@ -74,27 +72,33 @@ from etcdmaint.quantities import rough_duration
 from etcdmaint.storage.value_faults import REQUEST_LIMIT_BYTES
 from etcdmaint.task_group import TaskGroup
 
-# Seconds.
-_URGENT_WITHIN = 300.0
-_LONGEST_PAUSE = 2.0  # between two samples while a compaction runs
-_LONGEST_UNSEEN_SNAPSHOT = 600.0
-_NEW_SHARE_MAX_AGE = 15.0
+_QUOTA_NEAR_SECONDS = 300.0
+_MAX_PAUSE_SECONDS = 2.0  # between two samples while a compaction runs
+# For so long, a compaction that has freed nothing counts as a sign of a snapshot.
+_MAX_INFERRED_SNAPSHOT_SECONDS = 600.0
+_NEW_OBJECT_SHARE_MAX_AGE_SECONDS = 15.0
 # With this share of new objects among the writes, a compaction copies more than twice what it frees.
-_MOSTLY_NEW = 2 / 3
+_MOSTLY_NEW_SHARE = 2 / 3
 # A compaction is planned, and waits for its moment.
 _POSTPONED = (SkipReason.NO_ROOM, SkipReason.SNAPSHOT)
+
+
+class _ForbiddenByLogGuard:
+    """The answer that a compaction would admit more writes than the members' raft log has room for."""
+
+
+class _FinishedCompaction(NamedTuple):
+    """A compaction that is known to have ended on these voters."""
+
+    revision: int
+    voter_ids: set[int]
 
 
 class EarlyCompactionDriver:
     """Early compaction for one cluster. Its methods raise EtcdmaintError, and can be called again.
 
-    A compaction passes `_observe` (collect and decide), `_confirm` (decide again by a new sample), `_run` and
-    `_record_step`. `decide` returns the next step, whose `goal` is where the steps are to end, or a SkipReason.
-
-    `growth` predicts from the samples when etcd is full. `_backends` reads /metrics for the write rate, backups
-    and running compactions, and is `has_readings` if that works.
-    `value_sizes` samples the sizes of the live values.
-    `compactor` wins the election among the compactors, and sends the compaction.
+    A compaction passes through `_observe` (collect the inputs), `_confirm` (decide again by a new sample),
+    `_run` and `_record_step`. All times are monotonic seconds.
     """
 
     def __init__(
@@ -108,25 +112,33 @@ class EarlyCompactionDriver:
         self._timeout = deps.timing.rpc_timeout
         self._sampler = sampler
         self._log_guard = log_guard
-        self._backends = BackendMetrics(deps.clock)
-        # The ID of the fullest voter, its newest revision, and the revision after which a bulk deletion blocks
-        # the steps.
-        self._followed = self._head = self._bulk_after = 0
-        # When our last compaction began, and by how much the bytes in use exceeded
-        # `GrowthTracker.written_bytes` then.
-        self._began_at = -math.inf
-        self._baseline = 0.0
-        # `needs_next_step_at_once` asks the caller to take the next compaction step without the usual pause.
-        self._compacting = self.needs_next_step_at_once = False
-        self._stepping_until = self._share_read_at = -math.inf
+        self._metrics = BackendMetrics(deps.clock)
+        self.needs_next_step_at_once = False
+        """Asks the caller to call again without the usual pause, because further steps are urgent."""
         self._logged_reasons: set[SkipReason] = set()
-        # The last sample of the contents, and the bytes of history when it was taken.
-        self._sampled = self.value_sizes.latest
-        self._history = math.inf
-        # The last revision at which new objects were filling etcd (a flood).
-        self._flood_until = 0
-        # The revision of the last compaction that is known to have ended, and on which voters.
-        self._finished = 0, set[int]()
+
+        # What `sample` has last seen.
+        self._fullest_id = 0
+        self._head_revision = 0
+        self._last_value_sample = self.value_sizes.latest
+        self._history_bytes = math.inf  # as of `_last_value_sample`
+
+        # Whether new objects fill etcd, which no compaction can free. See `_read_new_object_share`.
+        self._new_object_share_read_at = -math.inf
+        self._last_flood_revision = 0  # the last revision at which they did; 0 for none
+
+        # Our last compaction.
+        self._is_waiting_for_compaction = False
+        self._finished = _FinishedCompaction(revision=0, voter_ids=set())
+        self._compaction_began_at = -math.inf
+        # dbSizeInUse minus all bytes written, when it began. That difference falls when pages are freed.
+        self._in_use_minus_written = 0.0
+
+        # The steps that are still to come.
+        self._steps_may_follow_until = -math.inf
+        self._revision_before_mass_deletion = (
+            0  # the next revision deletes too many keys for a step; 0 for none
+        )
 
     @property
     def is_quota_near(self) -> bool:
@@ -135,37 +147,46 @@ class EarlyCompactionDriver:
         return (
             sampling
             and self.growth.seconds_until_full
-            < _URGENT_WITHIN + self.growth.seconds_until_pages_freed
+            < _QUOTA_NEAR_SECONDS + self.growth.seconds_until_pages_freed
         )
 
     async def sample(
         self, cluster: ClusterClient, target: Target, *, everyone: bool = False
     ) -> MemberStatus:
         """Sample the fullest voter, or `everyone`, update `growth`, and return that voter's status."""
-        holds_pages = self._holds_pages(self._followed)
+        is_snapshot_open = self._snapshot_pins_pages(self._fullest_id)
         self.needs_next_step_at_once = False
         status = await self._sampler.sample(
-            cluster, target, urgent=self.is_quota_near, everyone=everyone or self._compacting
+            cluster,
+            target,
+            urgent=self.is_quota_near,
+            everyone=everyone or self._is_waiting_for_compaction,
         )
         at = self._clock.monotonic()
-        self._followed = status.header.member_id
+        self._fullest_id = status.header.member_id
         was_urgent = self.is_quota_near
-        quota = self._sampler.sizes[self._followed].quota
-        # From half of the quota on, the copies of another client's compaction could pass for a burst.
+        quota = self._sampler.sizes[self._fullest_id].quota
+        # Above half of the quota, the copies of another client's compaction could be taken for a dangerous
+        # burst of writes. /metrics tells the two apart.
         write_rate = None
-        if was_urgent or holds_pages or 2 * status.db_size_in_use > (quota or math.inf):
-            await self._backends.read(cluster, [self._followed])
-            write_rate = self._backends.written_bytes_per_second
-        copying = write_rate is not None and self._backends.is_or_was_just_compacting(
-            self._followed
+        is_over_half_full = 2 * status.db_size_in_use > (quota or math.inf)
+        if was_urgent or is_snapshot_open or is_over_half_full:
+            await self._metrics.read(cluster, [self._fullest_id])
+            write_rate = self._metrics.written_bytes_per_second
+        is_any_compaction_copying = (
+            write_rate is not None and self._metrics.is_or_was_just_compacting(self._fullest_id)
         )
         # During a backup, the pages that each commit replaces stay in use, and would pass for a burst.
-        may_hold = write_rate is not None and self._backends.may_be_serving_backup(self._followed)
-        holds_pages = holds_pages or may_hold or self._holds_pages(self._followed)
+        may_serve_backup = write_rate is not None and self._metrics.may_be_serving_backup(
+            self._fullest_id
+        )
+        is_snapshot_open = (
+            is_snapshot_open or may_serve_backup or self._snapshot_pins_pages(self._fullest_id)
+        )
         # In these cases the change of the bytes in use does not show how much clients have written.
-        obscured = self._compacting or copying or holds_pages
+        obscured = self._is_waiting_for_compaction or is_any_compaction_copying or is_snapshot_open
         self.growth.add(at, status, quota, obscured=obscured, write_rate=write_rate)
-        metrics = self._backends.metrics(self._followed)
+        metrics = self._metrics.metrics(self._fullest_id)
         self._log_guard.writes.add(
             at,
             status,
@@ -176,13 +197,13 @@ class EarlyCompactionDriver:
             is_extrapolated=self.growth.is_extrapolated,
         )
         if self.is_quota_near and not was_urgent:
-            await self._backends.read(cluster, [self._followed])
-        if self.value_sizes.latest is not self._sampled:
-            self._sampled = self.value_sizes.latest
-            self._history = self.value_sizes.history_bytes_in(status.db_size_in_use)
-        self._head = status.header.revision
-        keys = self._backends.keys or self.value_sizes.latest.count
-        self.growth.compaction_seconds = self._backends.compaction_seconds(status, keys)
+            await self._metrics.read(cluster, [self._fullest_id])
+        if self.value_sizes.latest is not self._last_value_sample:
+            self._last_value_sample = self.value_sizes.latest
+            self._history_bytes = self.value_sizes.history_bytes_in(status.db_size_in_use)
+        self._head_revision = status.header.revision
+        keys = self._metrics.keys or self.value_sizes.latest.count
+        self.growth.compaction_seconds = self._metrics.compaction_seconds(status, keys)
         return status
 
     async def compact(
@@ -197,58 +218,89 @@ class EarlyCompactionDriver:
         `before_compaction` is awaited while the history is still there.
         """
         growth = self.growth
-        member = cluster.client(self._followed)
-        if sizes := self._sampler.sizes.get(self._followed):
-            # Keep a sample of the values at hand, because a burst leaves no time for one.
-            await self.value_sizes.live_bytes(cluster, target, sizes, growth.seconds_until_full)
-        if self.is_quota_near and growth.will_be_nearly_full:
-            await self._read_new_share(member, target)
-        elif not (growth.will_be_nearly_full or self.is_quota_near):
-            # The quota is far away again.
-            self._logged_reasons.clear()
-            growth.new_object_share = 0.0
-            self._flood_until = 0
-            self._bulk_after = 0
+        member = cluster.client(self._fullest_id)
+        await self._measure_contents(cluster, member, target)
         inputs = await self._observe(cluster, target, retention)
-        step: CompactionStep | SkipReason | None = decide(growth, inputs)
-        if isinstance(step, CompactionStep):
-            await before_compaction()
-            step = await self._confirm(cluster, target, inputs)
-        elif step in _POSTPONED and (
-            goal := growth.choose_goal(retention, inputs.compacted_revision)
-        ):
-            # A hold lapses unless the guard is asked, and Protected would be True.
-            fill = self._fill_after(goal, inputs.compacted_revision)
-            if (
-                await self._log_guard.check_before_compaction(cluster, member, target, fill)
-                and step is SkipReason.NO_ROOM
-            ):
-                step = None
-        if step is None:
-            await self._make_up(cluster, target, inputs)
+        planned = decide(growth, inputs)
+        if isinstance(planned, SkipReason):
+            is_forbidden = await self._is_forbidden_while_postponed(
+                cluster, member, target, inputs, planned
+            )
+            if is_forbidden and planned is SkipReason.NO_ROOM:
+                await self._compact_for_skipped_round(cluster, target, inputs)
+            else:
+                self._log_skip(planned)
+            return None
+        await before_compaction()
+        step = await self._confirm(cluster, target, inputs)
+        if isinstance(step, _ForbiddenByLogGuard):
+            await self._compact_for_skipped_round(cluster, target, inputs)
             return None
         if isinstance(step, SkipReason):
-            return self._log_skip(step)
+            self._log_skip(step)
+            return None
         revision = step.revision
         kept_seconds = growth.age_of_revision(step.revision)
         if not await self._run(cluster, target, revision, inputs.election_key_version):
-            return self._log_skip(SkipReason.OVERTAKEN)
+            self._log_skip(SkipReason.OVERTAKEN)
+            return None
         self._record_step(retention, complete=revision == step.goal.revision)
         message = f"compacted early to revision {revision}, and kept {rough_duration(kept_seconds)} of history"
         self._deps.recorder.event(EventSeverity.NORMAL, "Compacted", message)
         return kept_seconds
 
-    async def _make_up(
+    async def _measure_contents(
+        self, cluster: ClusterClient, member: MemberClient, target: Target
+    ) -> None:
+        """Refresh what is known of the values and the writes. Forget the last burst once the quota is far."""
+        growth = self.growth
+        if sizes := self._sampler.sizes.get(self._fullest_id):
+            # Keep a sample of the values at hand, because a burst leaves no time for one.
+            await self.value_sizes.live_bytes(cluster, target, sizes, growth.seconds_until_full)
+        if self.is_quota_near and growth.will_be_nearly_full:
+            await self._read_new_object_share(member, target)
+        elif not (growth.will_be_nearly_full or self.is_quota_near):
+            self._logged_reasons.clear()
+            growth.new_object_share = 0.0
+            self._last_flood_revision = 0
+            self._revision_before_mass_deletion = 0
+
+    async def _is_forbidden_while_postponed(
+        self,
+        cluster: ClusterClient,
+        member: MemberClient,
+        target: Target,
+        inputs: CompactionInputs,
+        reason: SkipReason,
+    ) -> bool:
+        """If a compaction is only postponed for `reason`, ask the raft log guard whether it would forbid it.
+
+        The guard's refusal expires unless it is asked again, and the cluster would then be reported as
+        protected.
+        """
+        if reason not in _POSTPONED:
+            return False
+        goal = self.growth.choose_goal(inputs.retention, inputs.compacted_revision)
+        if goal is None:
+            return False
+        fill = self._writes_admitted_by(goal, inputs.compacted_revision)
+        return bool(await self._log_guard.check_before_compaction(cluster, member, target, fill))
+
+    async def _compact_for_skipped_round(
         self, cluster: ClusterClient, target: Target, inputs: CompactionInputs
     ) -> None:
-        """During a hold: compact in place of a regular round that is overdue."""
+        """Do the compaction that kube-apiserver has skipped because of ours, if one is overdue.
+
+        This is for when the raft log guard forbids early compaction. etcd could then fill only because our
+        earlier compactions have delayed the regular one, which would have come without asking the guard.
+        """
         if not (revision := revision_for_overdue_round(self.growth, inputs)):
             return
         if inputs.retention.regular_needs_room and not await self.has_room_to_compact(
             cluster, target
         ):
             return
-        if await self._run(cluster, target, revision, None):
+        if await self._run(cluster, target, revision, key_version=None):
             message = f"compacted to revision {revision} in place of a regular round"
             self._deps.recorder.event(EventSeverity.NORMAL, "Compacted", message)
 
@@ -257,13 +309,13 @@ class EarlyCompactionDriver:
     ) -> CompactionInputs:
         """Collect the inputs of the decision, the cheapest first. Stop once they rule a compaction out."""
         growth = self.growth
-        member = cluster.client(self._followed)
+        member = cluster.client(self._fullest_id)
         inputs = CompactionInputs(retention)
         if isinstance(decide(growth, inputs), CompactionStep):
             inputs = await self._with_election(member, inputs)
         if isinstance(decide(growth, inputs), CompactionStep):
-            wait = await self._snapshot_wait(cluster)
-            backup = self._backends.backup_among(self._sampler.sizes)
+            wait = await self._seconds_until_full_in_snapshot(cluster)
+            backup = self._metrics.backup_among(self._sampler.sizes)
             is_ruled_out = backup is BackupState.NO or (
                 backup is BackupState.UNKNOWN and self._has_just_freed_pages()
             )
@@ -275,36 +327,47 @@ class EarlyCompactionDriver:
             inputs = replace(
                 inputs,
                 live_values=values,
-                keys_per_revision=keys_per_revision(values.count, self._backends.puts, self._head),
-                mostly_new_objects=self._gains_little,
-                disk_bytes_beyond_quota=self._beyond_quota(target),
+                keys_per_revision=keys_per_revision(
+                    values.count, self._metrics.puts, self._head_revision
+                ),
+                mostly_new_objects=self._is_mostly_new_objects,
+                disk_bytes_beyond_quota=self._disk_bytes_beyond_quota(target),
             )
         return inputs
 
-    def _beyond_quota(self, target: Target) -> float:
-        """Return by how much every member's file can outgrow the quota, beside the log of the next writes.
+    def _disk_bytes_beyond_quota(self, target: Target) -> float:
+        """Return by how many bytes the database file can outgrow the quota on the tightest disk.
 
-        A member that does not answer compacts when it is back, so another's figures are judged by its volume.
+        The writes during the compaction need disk space too, for their raft log. A member that does not answer
+        will compact when it is back, so it is judged by its own volume and the fullest member's file.
+        A disk of unknown size counts as 0.
         """
         sampler = self._sampler
         volumes = sampler.without_disproved_settings(target)
-        quota = sampler.sizes[self._followed].quota or 0
-        writes = int(
+        quota = sampler.sizes[self._fullest_id].quota or 0
+        write_bytes = int(
             min(self.growth.seconds_until_pages_freed, self.growth.seconds_until_full)
             * self.growth.bytes_per_second
         )
         status_of = sampler.observation.status
-        other = status_of(self._followed)
+        fullest_status = status_of(self._fullest_id)
 
-        def disk(member_id: int) -> Disk | None:
-            if own := status_of(member_id):
-                return disk_of(volumes, own, self._backends.metrics(member_id))
-            if other and (volume := volume_of(volumes, member_id, other.db_size)):
-                return estimated_disk(volume, other, self._backends.metrics(self._followed))
+        def find_disk(member_id: int) -> Disk | None:
+            if own_status := status_of(member_id):
+                return disk_of(volumes, own_status, self._metrics.metrics(member_id))
+            if fullest_status and (volume := volume_of(volumes, member_id, fullest_status.db_size)):
+                return estimated_disk(
+                    volume, fullest_status, self._metrics.metrics(self._fullest_id)
+                )
             return None
 
-        disks = (disk(each.id) for each in sampler.observation.members)
-        return min(d.status.db_size + d.free_after(0, writes) - quota if d else 0 for d in disks)
+        def spare_bytes(member_id: int) -> int:
+            if not (found := find_disk(member_id)):
+                return 0
+            max_file_bytes = found.status.db_size + found.free_after(0, write_bytes)
+            return max_file_bytes - quota
+
+        return min(spare_bytes(each.id) for each in sampler.observation.members)
 
     async def _with_election(
         self, member: MemberClient, inputs: CompactionInputs
@@ -312,26 +375,26 @@ class EarlyCompactionDriver:
         """Return the inputs with the compacted revision and the state of compact_rev_key."""
         key, head = await read_key(member, timeout=self._timeout)
         compacted = max(1, await read_compacted(member, timeout=self._timeout))
-        if not compacted < self._flood_until <= head:
-            self._flood_until = 0  # compacted, or restored from a snapshot
+        if not compacted < self._last_flood_revision <= head:
+            self._last_flood_revision = 0  # compacted, or restored from a snapshot
         return replace(
             inputs,
             compacted_revision=compacted,
             election_key_version=key.version if key else 0,
             election_key_mod_revision=key.mod_revision if key else 0,
             announced_revision=announced_revision(key, head) or 0,
-            revision_before_mass_deletion=self._bulk_after,
-            has_steps_left=self._clock.monotonic() < self._stepping_until,
+            revision_before_mass_deletion=self._revision_before_mass_deletion,
+            has_steps_left=self._clock.monotonic() < self._steps_may_follow_until,
         )
 
-    async def _snapshot_wait(self, cluster: ClusterClient) -> float:
+    async def _seconds_until_full_in_snapshot(self, cluster: ClusterClient) -> float:
         """Return the seconds until etcd is full if a snapshot keeps pages from being freed, else 0."""
-        await self._backends.read(cluster, self._sampler.sizes)
-        if not any(map(self._holds_pages, self._sampler.sizes)):
+        await self._metrics.read(cluster, self._sampler.sizes)
+        if not any(map(self._snapshot_pins_pages, self._sampler.sizes)):
             return 0.0
         rate = (
-            self._backends.written_bytes_per_second
-            if self._backends.has_readings
+            self._metrics.written_bytes_per_second
+            if self._metrics.has_readings
             else self.growth.bytes_per_second
         )
         # The first reading gives no rate. The next one follows within a second if the quota is near.
@@ -339,162 +402,172 @@ class EarlyCompactionDriver:
 
     async def _confirm(
         self, cluster: ClusterClient, target: Target, inputs: CompactionInputs
-    ) -> CompactionStep | SkipReason | None:
+    ) -> CompactionStep | SkipReason | _ForbiddenByLogGuard:
         """Wait for earlier compactions to end, and decide again by a new sample.
 
-        The step is shortened if it has a bulk deletion that does not fit. Return None if the raft log guard
-        puts protection on hold.
+        The step is shortened if it contains a mass deletion whose copies do not fit.
         """
         growth = self.growth
-        member = cluster.client(self._followed)
+        member = cluster.client(self._fullest_id)
         compacted = inputs.compacted_revision
         if not await self._wait_until_finished(cluster, target, compacted):
             return SkipReason.INTERRUPTED
-        inputs = replace(inputs, mostly_new_objects=self._gains_little)
+        inputs = replace(inputs, mostly_new_objects=self._is_mostly_new_objects)
         if isinstance(step := decide(growth, inputs), SkipReason):
             return step
         if max(1, await read_compacted(member, timeout=self._timeout)) != compacted:
             return SkipReason.OVERTAKEN
         if await self._log_guard.check_before_compaction(
-            cluster, member, target, self._fill_after(step.goal, compacted)
+            cluster, member, target, self._writes_admitted_by(step.goal, compacted)
         ):
-            return None
+            return _ForbiddenByLogGuard()
         size = step.revision - compacted
         fits = partial(may_compact_mass_deletion, growth, inputs)
         try:
             size = await halve_for_mass_deletion(member, compacted, size, fits, self._timeout)
         except RevisionCompacted:
             return SkipReason.OVERTAKEN
-        self._bulk_after = 0 if size else compacted
+        self._revision_before_mass_deletion = 0 if size else compacted
         return replace(step, revision=compacted + size) if size else SkipReason.NO_ROOM
 
-    def _fill_after(self, goal: GrowthSample, compacted_revision: int) -> NextFill:
-        """Return what clients could write after a compaction to `goal`: the free quota, and what it frees."""
-        sizes = self._sampler.sizes[self._followed]
+    def _writes_admitted_by(self, goal: GrowthSample, compacted_revision: int) -> NextFill:
+        """Return how much clients could write until NOSPACE after a compaction to `goal`.
+
+        That is the quota that is free now, plus what the compaction frees.
+        """
+        sizes = self._sampler.sizes[self._fullest_id]
         growth = self.growth
         free_bytes = max(0, (sizes.quota or 0) - sizes.db_size_in_use)
         # This is live data, or history from before the first sample.
-        older = max(0, sizes.db_size_in_use - int(growth.bytes_written_since(compacted_revision)))
-        live = self.value_sizes.latest.total_bytes
-        freed = int(growth.bytes_freed_by(goal, compacted_revision)) + max(0, older - live)
+        older_bytes = max(
+            0, sizes.db_size_in_use - int(growth.bytes_written_since(compacted_revision))
+        )
+        live_bytes = self.value_sizes.latest.total_bytes
+        unsampled_history_bytes = max(0, older_bytes - live_bytes)
+        freed_bytes = int(growth.bytes_freed_by(goal, compacted_revision)) + unsampled_history_bytes
         return NextFill(
-            free_bytes + freed,
-            live or older,
-            rescue_copy_bytes(live),
+            writes=free_bytes + freed_bytes,
+            live=live_bytes or older_bytes,
+            copy=rescue_copy_bytes(live_bytes),
             writes_without_action=free_bytes,
         )
 
-    async def _read_new_share(self, member: MemberClient, target: Target) -> None:
+    async def _read_new_object_share(self, member: MemberClient, target: Target) -> None:
         """Measure, at most every 15 seconds, which share of the latest writes is new objects."""
         now = self._clock.monotonic()
-        if now >= self._share_read_at + _NEW_SHARE_MAX_AGE:
-            self._share_read_at = now
+        if now >= self._new_object_share_read_at + _NEW_OBJECT_SHARE_MAX_AGE_SECONDS:
+            self._new_object_share_read_at = now
             with contextlib.suppress(EtcdError, TimeoutError):
                 async with asyncio.timeout(min(self.growth.seconds_until_full / 4, self._timeout)):
                     entries, _ = await read_changes(member)
                 keyspace = Keyspace(target.kubernetes_prefix.encode())
                 self.growth.new_object_share = share_of_new_objects(entries, keyspace)
-        if self._is_flood:
-            self._flood_until = self._head
+        if self._is_flooded_with_new_objects:
+            self._last_flood_revision = self._head_revision
 
     @property
-    def _gains_little(self) -> bool:
-        """Whether new objects fill etcd, or have done so and little was written since."""
-        until = self._flood_until
-        return self._is_flood or (until > 0 and not self.growth.writes_exceed_copy_limit(until))
+    def _is_mostly_new_objects(self) -> bool:
+        """Whether a compaction would mostly copy: new objects fill etcd, or did so and little was written
+        since.
+        """
+        until = self._last_flood_revision
+        return self._is_flooded_with_new_objects or (
+            until > 0 and not self.growth.writes_exceed_copy_limit(until)
+        )
 
     @property
-    def _is_flood(self) -> bool:
+    def _is_flooded_with_new_objects(self) -> bool:
         """Whether most writes are new objects, and the history is smaller than the free quota."""
         # The member can stop answering during a compaction.
-        sizes = self._sampler.sizes.get(self._followed)
+        sizes = self._sampler.sizes.get(self._fullest_id)
         room = (sizes.quota or 0) - sizes.db_size_in_use if sizes else 0
-        return self.growth.new_object_share > _MOSTLY_NEW and self._history < room
+        return self.growth.new_object_share > _MOSTLY_NEW_SHARE and self._history_bytes < room
 
-    def _log_skip(self, reason: SkipReason) -> float | None:
-        """Log why no compaction is started, each reason once until the quota is far away again.
-
-        Return None, which is the result of `compact` when no history was dropped.
-        """
+    def _log_skip(self, reason: SkipReason) -> None:
+        """Log why no compaction is started, each reason once until the quota is far away again."""
         if reason is not SkipReason.NOT_DUE and reason not in self._logged_reasons:
             self._logged_reasons.add(reason)
             message = f"etcd nears its quota, and is not compacted early: {reason}"
             self._deps.recorder.event(EventSeverity.NORMAL, "NotCompacted", message)
-        return None
 
     async def has_room_to_compact(self, cluster: ClusterClient, target: Target) -> bool:
         """Whether the copies of a compaction of all history fit into the quota."""
-        sizes = self._sampler.sizes.get(self._followed)
+        sizes = self._sampler.sizes.get(self._fullest_id)
         if not (sizes and sizes.quota) or self._sampler.alarms:
             return True
-        room = CompactionSpace(
+        space = CompactionSpace(
             free_bytes=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use
         )
-        # `covers_all`: the whole compaction fits. Ask with the worst assumptions first, and read more
-        # only if it does not.
-        if allowed_compaction(room).covers_all:
+        # Ask with the worst assumptions first, and read more only if not all of the compaction fits.
+        if allowed_compaction(space).covers_all:
             return True
-        member = cluster.client(self._followed)
+        member = cluster.client(self._fullest_id)
         values = await self.value_sizes.values(cluster, target, self.growth.seconds_until_full)
-        await self._backends.read(cluster, self._sampler.sizes)
-        room = replace(room, values=values)
-        backlog = replace(
-            WORST_CASE_HISTORY, assume_snapshot=any(map(self._holds_pages, self._sampler.sizes))
+        await self._metrics.read(cluster, self._sampler.sizes)
+        space = replace(space, values=values)
+        worst_case = replace(
+            WORST_CASE_HISTORY,
+            assume_snapshot=any(map(self._snapshot_pins_pages, self._sampler.sizes)),
         )
-        if allowed_compaction(room, backlog).covers_all:
+        if allowed_compaction(space, worst_case).covers_all:
             return True
         history = await read_history(member, timeout=self._timeout)
         usual_keys = history.uncompacted_revisions * keys_per_revision(
-            values.count, self._backends.puts, history.revision
+            values.count, self._metrics.puts, history.revision
         )
         lost_keys = await net_deleted_keys(
             member, history.compacted_revision, history.revision, self._timeout
         )
         # A regular round takes no steps, so its history counts as one revision with all of these keys.
-        bulk_keys = math.ceil(max(usual_keys, lost_keys)) - 1
-        return allowed_compaction(room, replace(backlog, mass_deleted_keys=bulk_keys)).covers_all
+        mass_deleted_keys = math.ceil(max(usual_keys, lost_keys)) - 1
+        return allowed_compaction(
+            space, replace(worst_case, mass_deleted_keys=mass_deleted_keys)
+        ).covers_all
 
     async def _run(
-        self, cluster: ClusterClient, target: Target, revision: int, version: int | None
+        self, cluster: ClusterClient, target: Target, revision: int, key_version: int | None
     ) -> bool:
         """Compact to `revision` as a round of the election, wait for it, and record how long it took.
 
-        Without a `version` of the election's key, it compacts outside the election.
+        Without a `key_version` of the election's key, it compacts outside the election.
         Return False if another compactor came first, or the compaction is no longer wanted.
         """
         if self._deps.is_wanted and not await self._deps.is_wanted():
             return False
         unanswered = {each.id for each in cluster.members} - self._sampler.sizes.keys()
-        member = cluster.client(self._followed)
-        # Another member can be a little fuller than the followed one, and no compaction has added that.
+        member = cluster.client(self._fullest_id)
+        # Another member may have become a little fuller. That must not be taken for this compaction's copies.
         in_use = max(each.db_size_in_use for each in self._sampler.sizes.values())
         if not await self.compactor.start_compaction(
-            cluster, member, revision, unanswered, version
+            cluster, member, revision, unanswered, key_version
         ):
             return False
         began = self._clock.monotonic()
         baseline = in_use - self.growth.written_bytes
-        if began - self._began_at <= _LONGEST_UNSEEN_SNAPSHOT:
-            # What small steps leave in use adds up, until one frees pages.
-            baseline = min(baseline, self._baseline)
-        # History is gone, and that is reported whatever becomes of the wait.
+        if began - self._compaction_began_at <= _MAX_INFERRED_SNAPSHOT_SECONDS:
+            # During a snapshot, each small step leaves too few copies to notice. Keep the lower baseline, so
+            # that they add up until a step frees pages.
+            baseline = min(baseline, self._in_use_minus_written)
+        # The history is gone already, so a failed wait must not keep the caller from reporting that.
         with contextlib.suppress(EtcdError):
             if await self._wait_until_finished(cluster, target, revision):
-                self._backends.note_compaction(self._clock.monotonic() - began)
-        self._began_at = began
-        self._baseline = baseline
+                self._metrics.note_compaction(self._clock.monotonic() - began)
+        self._compaction_began_at = began
+        self._in_use_minus_written = baseline
         return True
 
     def _record_step(self, retention: Retention, *, complete: bool) -> None:
         """Record whether further steps are to follow this one. They may do so for one regular interval."""
         now = self._clock.monotonic()
-        # Small steps that wait for the next sample fall behind the writes, until only a risky one is left.
-        is_near = not self._gains_little and self.growth.may_fill_before_regular_round(retention)
+        # With a pause after each, small steps would fall behind a fast writer, and force a risky large one.
+        is_near = not self._is_mostly_new_objects and self.growth.may_fill_before_regular_round(
+            retention
+        )
         self.needs_next_step_at_once = not complete and is_near
         if complete:
-            self._stepping_until = -math.inf
-        elif now >= self._stepping_until:
-            self._stepping_until = now + retention.assumed_regular_interval
+            self._steps_may_follow_until = -math.inf
+        elif now >= self._steps_may_follow_until:
+            self._steps_may_follow_until = now + retention.assumed_regular_interval
 
     async def _values(self, cluster: ClusterClient, target: Target) -> ValueSizes:
         """Return the sizes of the values. Until a sample has finished, assume the largest that etcd takes."""
@@ -504,22 +577,28 @@ class EarlyCompactionDriver:
         in_use = max((each.db_size_in_use for each in self._sampler.sizes.values()), default=0)
         return ValueSizes.from_size_counts([(REQUEST_LIMIT_BYTES, in_use / REQUEST_LIMIT_BYTES)])
 
-    def _holds_pages(self, member_id: int) -> bool:
-        """Whether a snapshot keeps a member from freeing pages.
+    def _snapshot_pins_pages(self, member_id: int) -> bool:
+        """Whether a snapshot that is being read keeps a member from freeing pages.
 
-        If /metrics cannot show that, assume it when our last compaction has left more in use than was written.
+        If /metrics cannot tell, infer it from our last compaction. One that could free nothing leaves only its
+        copies, so dbSizeInUse has grown by more than clients have written.
         """
         sizes = self._sampler.sizes.get(member_id)
-        age = self._clock.monotonic() - self._began_at
-        backup = self._backends.backup(member_id)
-        if backup is not BackupState.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
+        age = self._clock.monotonic() - self._compaction_began_at
+        backup = self._metrics.backup(member_id)
+        if (
+            backup is not BackupState.UNKNOWN
+            or sizes is None
+            or age > _MAX_INFERRED_SNAPSHOT_SECONDS
+        ):
             return backup is BackupState.YES
         return self._added_by_compaction(sizes) > UNFREED_QUOTA_SHARE * (sizes.quota or math.inf)
 
     def _has_just_freed_pages(self) -> bool:
         """Whether our last compaction was recent and freed pages on every member: a snapshot prevents that."""
         is_recent = (
-            self._clock.monotonic() - self._began_at < 2 * self.growth.seconds_until_pages_freed
+            self._clock.monotonic() - self._compaction_began_at
+            < 2 * self.growth.seconds_until_pages_freed
         )
         # The writes during a compaction are only estimated, so a small gain shows nothing.
         return is_recent and all(
@@ -530,7 +609,7 @@ class EarlyCompactionDriver:
     def _added_by_compaction(self, sizes: MemberSizes) -> float:
         """Return by how much the bytes in use have outgrown the writes since our last compaction began."""
         # For example, 50 MB more in use after 80 MB of writes gives -30 MB: the compaction has freed pages.
-        return sizes.db_size_in_use - self.growth.written_bytes - self._baseline
+        return sizes.db_size_in_use - self.growth.written_bytes - self._in_use_minus_written
 
     async def _wait_until_finished(
         self, cluster: ClusterClient, target: Target, revision: int
@@ -544,7 +623,7 @@ class EarlyCompactionDriver:
             await self.sample(cluster, target, everyone=True)
             return not self._is_interrupted()
         sampler = self._sampler
-        followed = self._followed
+        fullest_id = self._fullest_id
         ended = asyncio.Event()
         waiting = set(sampler.working_voter_ids)
         errors = dict[int, EtcdError]()
@@ -558,29 +637,33 @@ class EarlyCompactionDriver:
             if not waiting & sampler.working_voter_ids:
                 ended.set()
 
-        self._compacting = True
+        self._is_waiting_for_compaction = True
         try:
             async with TaskGroup() as group:
                 tasks = [group.create_task(wait_for(each)) for each in waiting]
                 finished = False
-                while not (finished or errors.get(followed) or self._is_interrupted()):
+                while not (finished or errors.get(fullest_id) or self._is_interrupted()):
                     await wait_for_event(
-                        self._clock, self.growth.seconds_until_next_sample(_LONGEST_PAUSE), ended
+                        self._clock,
+                        self.growth.seconds_until_next_sample(_MAX_PAUSE_SECONDS),
+                        ended,
                     )
                     # Decided before the sample, so that the last one shows what was freed.
                     finished = not waiting & sampler.working_voter_ids
                     try:
                         await self.sample(cluster, target)
                     except EtcdError as error:
-                        errors[followed] = error
+                        errors[fullest_id] = error
                 for task in tasks:
                     task.cancel()
         finally:
-            self._compacting = False
-        if followed in errors:
-            raise errors[followed]
+            self._is_waiting_for_compaction = False
+        if fullest_id in errors:
+            raise errors[fullest_id]
         if finished:
-            self._finished = revision, sampler.working_voter_ids - errors.keys()
+            self._finished = _FinishedCompaction(
+                revision, sampler.working_voter_ids - errors.keys()
+            )
         return not self._is_interrupted()
 
     def _is_interrupted(self) -> bool:

@@ -1,9 +1,11 @@
-"""Checks whether the pages that a compaction of a full etcd copies fit on the members' disks.
+"""Checks that compacting an etcd under NOSPACE cannot fill a member's disk.
 
-The automatic rescue and the regular compactor ask that under NOSPACE. A full quota
-leaves etcd readable, but a full disk stops it. The copies are live values, so a disk that has no room for them
-has none for a defragmentation either: leaving such a compaction out costs no rescue. A disk of unknown size
-counts as one without room.
+A compaction copies the live values of each page that it changes, so the file grows before anything is freed.
+A full quota leaves etcd readable, but a full disk stops it. So such a compaction is left out if a disk is too
+small, or of unknown size. Little is lost by that: a defragmentation copies all live values, so it would not
+fit on a disk that is too small either.
+
+The automatic recovery from NOSPACE asks `why_disk_may_fill`. The periodic compaction uses `RoundDiskCheck`.
 """
 
 from __future__ import annotations
@@ -37,64 +39,79 @@ CountValues = Callable[[], Awaitable[ValueSizes | None]]
 async def why_disk_may_fill(
     target: Target, observation: ClusterStatus, *counts: CountValues
 ) -> str:
-    """Return why a compaction could fill a known volume, or "". Raises as the `counts` do.
+    """Return why a compaction could fill a volume of known size, or "" if all have room.
 
-    Until the values are counted, all bytes in use may be copied. Each of the `counts` is asked only if
-    what is known by then does not fit. A sample would not do: it can miss the large values.
+    The first estimate is that all of dbSizeInUse is copied. Counting the live values gives a lower one, but is
+    costly, so each of the `counts` is called only while the estimate does not fit. Their errors are passed on.
+    A sample of the values would not do, because it can miss the large ones.
     """
-    room = CompactionSpace(nospace_armed=True, disks=known_disks(target, observation))
-    verdict = allowed_compaction(room)
+    space = CompactionSpace(nospace_armed=True, disks=known_disks(target, observation))
+    allowance = allowed_compaction(space)
     for count in counts:
-        if not verdict.covers_all:
-            verdict = allowed_compaction(replace(room, values=await count()))
-    return verdict.reason
+        if allowance.covers_all:  # The whole compaction fits.
+            break
+        allowance = allowed_compaction(replace(space, values=await count()))
+    return allowance.reason
 
 
 class RoundDiskCheck:
     """Checks the disks before a regular compaction of a full etcd. An unchanged store is counted once."""
 
     def __init__(self, clock: Clock, timeout: float) -> None:
-        self._live = LiveDataMeter(clock, timeout)
+        self._live_data = LiveDataMeter(clock, timeout)
         self._timeout = timeout
 
     async def require_room(
         self, cluster: ClusterClient, target: Target, member: MemberClient, revision: int
     ) -> None:
-        """Raise NoDiskSpace if a compaction to this revision could fill a disk, or lacks a size.
+        """Raise NoDiskSpace if a compaction to this revision could fill a disk, or cannot be shown to be safe.
 
         Raises any other EtcdError too.
         """
         if await read_compacted(member) >= revision:
             return
-        seen = await read_members(cluster, self._timeout)
-        if not any(seen.voter_statuses()):
+        observation = await read_members(cluster, self._timeout)
+        if not any(observation.voter_statuses()):
             raise RPCTimeout("etcd is full, and is not compacted: no member has told its size")
-        target = with_other_volume(target, seen)
-        if (unknown := unknown_sizes(target, seen)).volume:
+        # Where a member's volume could not be measured, assume the smallest that was measured on another.
+        target = with_other_volume(target, observation)
+        unknown = unknown_sizes(target, observation)
+        is_volume_size_unknown = unknown.volume
+        is_memory_size_unknown = unknown.memory
+        if is_volume_size_unknown:
             raise NoDiskSpace(f"etcd is full, and is not compacted: {unknown.advice_when_full}")
-        count = partial(self._live.count_values, member, revision)
-        if lacking := await why_disk_may_fill(target, seen, count):
-            raise NoDiskSpace(f"etcd is full, and is not compacted: {lacking}")
-        if unknown.memory and await _needs_size(member, target, seen, count):
+        count = partial(self._live_data.count_values, member, revision)
+        if shortage := await why_disk_may_fill(target, observation, count):
+            raise NoDiskSpace(f"etcd is full, and is not compacted: {shortage}")
+        if is_memory_size_unknown and await _may_exhaust_unknown_memory(
+            member, target, observation, count
+        ):
             raise NoDiskSpace(f"etcd is full, and is not compacted: {unknown.advice_when_full}")
 
 
-async def _needs_size(
+async def _may_exhaust_unknown_memory(
     member: MemberClient, target: Target, observation: ClusterStatus, count: CountValues
 ) -> bool:
-    """Return whether only an unknown size could show that the members bear another fill.
+    """Whether a member whose memory size is unknown might not survive if etcd were filled once more.
 
-    A policy's run would free the compacted etcd, and let in the writer that quota protection keeps out.
-    The history does not show how fast that writer was, so this assumes the worst.
+    After the compaction, a scheduled defragmentation would end NOSPACE, and the client that filled etcd could
+    do so again. Members keep recent writes in memory, in the raft log, so another quota of large writes can
+    exhaust it. The history does not show how fast that client was, so an unlimited rate is assumed.
     """
     sizes = sizes_for_fill(target, observation)
     quota = smallest_quota(each.quota for each in sizes)
     in_use = max(each.db_size_in_use for each in sizes)
-    past = await read_past_writes(member)
+    past_writes = await read_past_writes(member)
 
-    def needs_size(live: int) -> bool:
-        writer = FillingWrites(past.raft_entry_bytes(in_use, live, quota), rate=math.inf)
-        found = overloads(target, observation, quota, NextFill.after_rescue(quota, live), writer)
-        return any(each.size_is_unknown for each in found)
+    def is_at_risk(live_bytes: int) -> bool:
+        entry_bytes = past_writes.raft_entry_bytes(in_use, live_bytes, quota)
+        writer = FillingWrites(entry_bytes, rate=math.inf)
+        writes_until_full_again = NextFill.after_rescue(quota, live_bytes)
+        shortages = overloads(target, observation, quota, writes_until_full_again, writer)
+        return any(each.size_is_unknown for each in shortages)
 
-    return needs_size(0) and needs_size((await count() or ValueSizes()).total_bytes)
+    # 0 stands for an unknown size, and gives the worst case. If even that is safe, the costly count is spared.
+    if not is_at_risk(live_bytes=0):
+        return False
+    live_values = await count() or ValueSizes()
+    return is_at_risk(live_values.total_bytes)

@@ -1,15 +1,13 @@
-"""Runs the rescue without a person, and keeps its tickets ready. The protector calls it.
+"""Rescues an etcd from NOSPACE without a person: compacts it, defragments it, and disarms the alarm.
 
-*Tickets* are keys that are written while etcd has room, and serve as the lock under NOSPACE, when etcd accepts
-only deletions. Any number of healers may protect one cluster: the tickets let one work at a time. None keeps a
-record. The sizes, the alarm and a ticket that is still held show a successor what remains to do.
+`Rescue` does those steps. This file decides when to try, how long to back off after a failure, and what to
+report. Several processes may protect one cluster, so they need a lock, but a full etcd accepts only deletions.
+The lock therefore consists of numbered keys, called tickets, that are written while etcd has room. Taking,
+renewing and releasing it each delete some, so the lowest remaining number changes whenever a client acts.
 
-A member is *cut off* if it runs out of this client's reach, so that it is not defragmented, and its full file
-arms NOSPACE again. A *hold* is when protection leaves etcd full on purpose. It is recorded by deleting most
-tickets, so refilling them ends it.
+No progress is stored. If a process dies, the sizes, the alarm and the held lock show the next what remains.
 
-A *rescue* compacts, defragments and disarms NOSPACE. A *brake* can then make the API server deny new objects of
-the writer that has filled etcd.
+`prepare` and its helpers come first, and run while etcd accepts writes. `heal` and its helpers follow.
 """
 
 from __future__ import annotations
@@ -59,12 +57,15 @@ from etcdmaint.protection.rescue.rescue import Rescue, RescueOutcome
 from etcdmaint.quantities import format_size
 
 _LONGEST_BACKOFF = 900.0
-_SUPPLY_INTERVAL = 300.0
-_ROOT_INTERVAL = 60.0
-_OBSTACLE_INTERVAL = 3.0
+"""Seconds."""
+_REFILL_INTERVAL_SECONDS = 300.0
+_RIGHTS_CHECK_INTERVAL_SECONDS = 60.0
+_OBSTACLE_RECHECK_SECONDS = 3.0
+_NO_GRACE_SECONDS = 0.0
 _LONGEST_COMPACTION = 3600.0
 """Seconds. Giving up earlier would only queue another walk of the keys behind this one."""
 
+# Both return the reason why a rescue cannot help or is unsafe, or None if there is none.
 _FindObstacle = Callable[[MeasureLiveBytes], Awaitable[Condition | None]]
 _FindRemaining = Callable[
     [ClusterClient, MemberClient, MeasureLiveBytes], Awaitable[Condition | None]
@@ -86,33 +87,51 @@ _NO_ROOM = Condition(
 
 @dataclass(slots=True)
 class _Unreported:
-    """A ticket that is still held after NOSPACE has gone, since when, and what its holder has done.
+    """A lock that is still held after NOSPACE has gone. Its holder may have died before it reported."""
 
-    `overdue`: the holder has had time to release it and to report, so this process reports the `action`.
-    """
-
-    number: int
-    since: float
+    ticket_number: int
+    seen_at: float
     action: str
+    """A sentence on what the holder has done, or "" if that is unknown or was reported."""
     overdue: bool = False
+    """Whether the holder has had time to report, so that this process reports instead."""
+
+
+@dataclass(slots=True)
+class _Backoff:
+    """The pause between attempts. No rescue begins before the monotonic time `ends_at`."""
+
+    failures: int = 0
+    ends_at: float = -math.inf
+
+    def start(self, now: float, *, counts_as_failure: bool) -> None:
+        """Pause for 4 s, doubled for each failure, up to 15 minutes."""
+        if counts_as_failure:
+            self.failures += 1
+        self.ends_at = now + min(_LONGEST_BACKOFF, 2.0 ** min(self.failures + 2, 10))
+
+    def give_up(self) -> None:
+        """Allow no further attempt until `reset`."""
+        self.ends_at = math.inf
+
+    def reset(self) -> None:
+        """Allow an attempt at once, and forget the failures."""
+        self.failures = 0
+        self.ends_at = -math.inf
 
 
 class AutomaticRescuer:
     """Heals one cluster. Its methods raise EtcdmaintError, and can be called again.
 
-    The protector repeats `prepare` while etcd accepts writes, and `heal` under NOSPACE. `_retry_at` is the
-    back-off: no rescue begins before it, and infinity means none in this outage. `_saw_outage` says that `heal`
-    has met an outage that this process has not ended.
-
-    `_live` measures the live data of one outage. `_presence` remembers across rescues which members have come
-    and gone. `_tickets.holder` describes another client that has the lock, and is "" once its time has run out.
+    The caller repeats `prepare` while etcd accepts writes, and `heal` under NOSPACE. Times are monotonic
+    seconds.
     """
 
     def __init__(
         self, deps: RunDependencies, connect: Connect, on_wait: Callable[[], None]
     ) -> None:
         self.is_overtaken = False
-        """Whether the last call of `heal` found that another client has taken a ticket."""
+        """Whether the last call of `heal` found that another client has taken the lock."""
         self.blocked_seconds = 0.0
         """For how long rescues have blocked members in all. The protector resets it for each outage."""
         self._deps = deps
@@ -120,16 +139,19 @@ class AutomaticRescuer:
         self._on_wait = on_wait
         self._timeout = deps.timing.rpc_timeout
         self._tickets = TicketLock(deps.clock, deps.timing, automatic=True)
-        self._live = LiveDataMeter(deps.clock, self._timeout)
+        self._live_data = LiveDataMeter(deps.clock, self._timeout)
+        # Which members have come and gone, across rescues. One is `cut_off` if it runs but we cannot reach it.
+        # It is then not defragmented, so its full file arms NOSPACE again.
         self._presence = MemberPresence(deps.clock, deps.timing.absence_limit)
-        self._failures = 0
+        self._backoff = _Backoff()
         self._dropped_history_note = ""
         """A sentence on the history that this process dropped in this outage, before it met an obstacle."""
-        # The monotonic times from which on each of these is due again.
-        self._retry_at = self._refill_at = self._check_rights_at = (
-            self._check_cut_off_at
-        ) = -math.inf
-        self._saw_outage = False
+        # When each of these is due again.
+        self._refill_at = -math.inf
+        self._check_rights_at = -math.inf
+        self._check_cut_off_at = -math.inf
+        self._has_seen_unresolved_outage = False
+        """Whether `heal` has met a NOSPACE that this process has not ended itself."""
         self._unreported: _Unreported | None = None
 
     def schedule_ticket_check(self) -> None:
@@ -141,7 +163,7 @@ class AutomaticRescuer:
         if self._deps.clock.monotonic() >= self._check_rights_at:
             with contextlib.suppress(RPCTimeout):
                 await require_root(member, self._timeout)
-            self._check_rights_at = self._deps.clock.monotonic() + _ROOT_INTERVAL
+            self._check_rights_at = self._deps.clock.monotonic() + _RIGHTS_CHECK_INTERVAL_SECONDS
 
     async def prepare(
         self, member: MemberClient, member_id: int, sizes: MemberSizes
@@ -155,36 +177,37 @@ class AutomaticRescuer:
         self._presence.note_writes()
         # The outage is over, so the back-off ends. With a cut-off member, NOSPACE may soon come back.
         if not self._presence.cut_off:
-            self._failures = 0
-            self._retry_at = -math.inf
+            self._backoff.reset()
         if clock.monotonic() < self._refill_at:
             return None
-        self._live = LiveDataMeter(clock, self._timeout)
+        self._live_data = LiveDataMeter(clock, self._timeout)
         self._dropped_history_note = ""
         # Forget the members' past once none has come or gone for a long time. But not while NOSPACE was
         # disarmed without one (`disarmed_without`): it arms the alarm again when it is back.
-        unchanged = clock.monotonic() - self._presence.changed_at
-        if unchanged > _LONGEST_BACKOFF and not self._presence.disarmed_without:
+        unchanged_seconds = clock.monotonic() - self._presence.changed_at
+        if unchanged_seconds > _LONGEST_BACKOFF and not self._presence.disarmed_without:
             self._presence = MemberPresence(clock, timing.absence_limit)
         await self._tickets.release_once(member)
         if not has_room_for_tickets(sizes):
             self._unreported = None
-            return (
-                None
-                if self._tickets.has_enough_tickets(await self._tickets.read(member))
-                else _NO_ROOM
-            )
-        # A full member can have its whole quota in use.
+            remaining = await self._tickets.read(member)
+            return None if self._tickets.has_enough_tickets(remaining) else _NO_ROOM
+        # The tickets store after how long a silent holder loses the lock. That must outlast the defragmentation
+        # of one member, which may by then have its whole quota in use.
         size = sizes.quota or sizes.db_size
-        turns = recent_turns(await read_turns(member, timeout=self._timeout), clock.now())
-        longest = timing.member_timeout(size, predict(member_id, size, (), turns).seconds)
-        tickets = await refill(member, longest + timing.lock_margin, timeout=self._timeout)
+        past_defrags = recent_turns(await read_turns(member, timeout=self._timeout), clock.now())
+        defrag_timeout_seconds = timing.member_timeout(
+            size, predict(member_id, size, (), past_defrags).seconds
+        )
+        tickets = await refill(
+            member, defrag_timeout_seconds + timing.lock_margin, timeout=self._timeout
+        )
         if tickets.held:
             await self._watch_holder(member, tickets.lowest)
         else:
-            self._refill_at = clock.monotonic() + _SUPPLY_INTERVAL
+            self._refill_at = clock.monotonic() + _REFILL_INTERVAL_SECONDS
             self._unreported = None
-        self._saw_outage = False
+        self._has_seen_unresolved_outage = False
         return None
 
     async def _watch_holder(self, member: MemberClient, number: int) -> None:
@@ -194,15 +217,15 @@ class AutomaticRescuer:
         """
         clock = self._deps.clock
         unreported = self._unreported
-        if unreported is None or unreported.number != number:
+        if unreported is None or unreported.ticket_number != number:
             action = await self._finish_rescue(member)
             unreported = self._unreported = _Unreported(number, clock.monotonic(), action)
-        held_for = clock.monotonic() - unreported.since
+        held_for = clock.monotonic() - unreported.seen_at
         tickets = await self._tickets.read(member)
         if tickets.lowest != number:
             self._unreported = None
-        # The holder's time has not run out yet.
         elif self._tickets.holder(tickets):
+            # The holder's time has not run out yet, so the lock stays.
             unreported.overdue = held_for >= 2 * self._timeout
         else:
             await self._tickets.require_free(member)
@@ -222,7 +245,7 @@ class AutomaticRescuer:
         if compacted and tickets_at_compaction.held:
             await history.publish(member, compacted)
             return f"{RESCUED}: dropped history up to revision {compacted}, disarmed NOSPACE."
-        return f"{RESCUED}: disarmed NOSPACE." if self._saw_outage else ""
+        return f"{RESCUED}: disarmed NOSPACE." if self._has_seen_unresolved_outage else ""
 
     def take_unreported_action(self) -> str:
         """Return, once, the action of a rescue whose process has not released its ticket or reported it."""
@@ -231,12 +254,12 @@ class AutomaticRescuer:
             return ""
         action = unreported.action
         unreported.action = ""
-        return action and f"{action} The process that did this has not reported it."
+        return f"{action} The process that did this has not reported it." if action else ""
 
     @property
     def live_data(self) -> LiveDataMeter:
         """What is known of the live data during this outage."""
-        return self._live
+        return self._live_data
 
     async def heal(
         self,
@@ -246,35 +269,41 @@ class AutomaticRescuer:
         brake: LateBrake | None,
         find_remaining: _FindRemaining,
     ) -> Condition | None:
-        """Under NOSPACE: rescue if that may help now, and say how it ended. None while it waits.
+        """Under NOSPACE: rescue if that may help now, and return a condition that says how it ended.
 
-        `find_obstacle` is asked before any history is dropped, and is given a way to measure the live data.
-        `find_remaining` is asked likewise before the first defragmentation.
-        The rescue ends with the `brake`, if there is one.
+        None means that there is nothing new to report: the back-off lasts, another client is at work or has
+        ended the outage, or this process stops. `is_overtaken` then says whether another client has taken the
+        lock.
+
+        Two checks can refuse the rescue, and each is given a function that measures the live data.
+        `find_obstacle` runs before any history is dropped. `find_remaining` runs after that, before the first
+        defragmentation. A `brake` makes the API server deny new objects of the writer that has filled etcd, as
+        the last step.
         """
-        self._saw_outage = True
+        self._has_seen_unresolved_outage = True
         self._refill_at = -math.inf
         deps = self._deps
         await self._tickets.release_once(member)
         tickets = await self._tickets.read(member)
-        holder = self._tickets.holder(tickets)
-        taken = self._tickets.times_taken
-        # A ticket that we have `abandoned_number`, that is, left to expire, looks like another client's.
-        self.is_overtaken = bool(holder) and tickets.lowest != self._tickets.abandoned_number
-        if not (holder or self._tickets.has_enough_tickets(tickets)):
+        ticket_holder = self._tickets.holder(tickets)
+        times_taken_before = self._tickets.times_taken
+        # Tickets name no owner, so a lock that we have left to expire looks like another client's.
+        is_our_abandoned_lock = tickets.lowest == self._tickets.abandoned_number
+        self.is_overtaken = bool(ticket_holder) and not is_our_abandoned_lock
+        if not (ticket_holder or self._tickets.has_enough_tickets(tickets)):
             return _NO_TICKETS
+        # A defragmentation that began before NOSPACE holds an ordinary lock key instead of a ticket.
         lock = await read_lock(member, timeout=self._timeout)
-        other = blocking_lock_value(lock, deps.leadership.holder, "")
-        if other or holder:
-            self.say(
-                f"waiting: the cluster is held by {format_holder(other.holder) if other else holder}"
-            )
+        lock_key_owner = blocking_lock_value(lock, deps.leadership.holder, "")
+        if lock_key_owner or ticket_holder:
+            who = format_holder(lock_key_owner.holder) if lock_key_owner else ticket_holder
+            self.say(f"waiting: the cluster is held by {who}")
             return None
         outcome = await self._attempt(member, sizes, tickets, find_obstacle, brake, find_remaining)
-        # `times_taken` counts how often we have taken the lock.
-        # So this attempt took none, and has not rescued etcd.
-        if self._tickets.times_taken == taken and not (outcome and outcome.status):
-            # The checks ran without a ticket. What they have met may be the rescue of another client.
+        has_taken_lock = self._tickets.times_taken != times_taken_before
+        has_rescued = outcome is not None and outcome.status
+        if not (has_taken_lock or has_rescued):
+            # The checks ran without the lock, so the obstacle that they met may be another client's rescue.
             self.is_overtaken = (await self._tickets.read(member)).lowest != tickets.lowest
         return None if self.is_overtaken else outcome
 
@@ -291,18 +320,18 @@ class AutomaticRescuer:
         deps = self._deps
         # The share of the quota that a file may keep. A brake stops the writer, so it can allow more than 90 %.
         share = brake.max_quota_share if brake else HEADROOM_LIMIT
-        if size := await self._live.size_if_too_large(member, sizes, tickets, share):
-            obstacle = live_data_too_large(size, sizes.quota or 0, leases=self._live.leases)
+        if size := await self._live_data.size_if_too_large(member, sizes, tickets, share):
+            obstacle = live_data_too_large(size, sizes.quota or 0, leases=self._live_data.leases)
             return replace(
                 obstacle, message=f"Not rescued: {obstacle.message}.{self._dropped_history_note}"
             )
         await self._check_cut_off()
-        if deps.clock.monotonic() < self._retry_at:
+        if deps.clock.monotonic() < self._backoff.ends_at:
             return None
         self._check_rights_at = -math.inf
         await self.check_rights(member)
-        if blocked := await find_obstacle(lambda: self._live.measure(member)):
-            self._retry_at = deps.clock.monotonic() + _OBSTACLE_INTERVAL
+        if blocked := await find_obstacle(lambda: self._live_data.measure(member)):
+            self._backoff.ends_at = deps.clock.monotonic() + _OBSTACLE_RECHECK_SECONDS
             return replace(blocked, message=blocked.message + self._dropped_history_note)
         return await self._rescue(brake, find_remaining)
 
@@ -310,7 +339,9 @@ class AutomaticRescuer:
         self, find: _FindRemaining, cluster: ClusterClient, member: MemberClient, compacted: int
     ) -> None:
         """Raise RunOver if `find` shows that defragmenting the members cannot help."""
-        if obstacle := await find(cluster, member, partial(self._live.measure, member, compacted)):
+        if obstacle := await find(
+            cluster, member, partial(self._live_data.measure, member, compacted)
+        ):
             raise RunOver(RunOutcome.UNSAFE, obstacle.reason, obstacle.message)
 
     async def _check_cut_off(self) -> None:
@@ -318,8 +349,9 @@ class AutomaticRescuer:
         clock = self._deps.clock
         timing = self._deps.timing
         presence = self._presence
-        due = self._check_cut_off_at <= clock.monotonic() < self._retry_at < math.inf
-        if not (presence.cut_off and due):
+        now = clock.monotonic()
+        is_backing_off = now < self._backoff.ends_at < math.inf
+        if not (presence.cut_off and is_backing_off and now >= self._check_cut_off_at):
             return
         async with ClusterConnection(timing.dial_timeout, None, self._connect) as connection:
             observation = await observe(
@@ -328,17 +360,17 @@ class AutomaticRescuer:
                 metrics_timeout=timing.metrics_timeout,
                 also_down=presence.members_to_leave_out,
             )
-        self._check_cut_off_at = clock.monotonic() + _OBSTACLE_INTERVAL
+        self._check_cut_off_at = clock.monotonic() + _OBSTACLE_RECHECK_SECONDS
         presence.record_statuses(observation.statuses)
+        # A member that answers again has just left `cut_off`. One that its peers cannot reach has stopped.
         if all(is_connected_to_peers(observation, each) is False for each in presence.cut_off):
             presence.cut_off.clear()
-            self._failures = 0
-            self._retry_at = -math.inf
+            self._backoff.reset()
 
     async def _rescue(self, brake: LateBrake | None, find: _FindRemaining) -> Condition | None:
         """Run one rescue, set the back-off, and return the new condition, or None if it is unchanged."""
         deps = self._deps
-        taken = self._tickets.times_taken
+        times_taken_before = self._tickets.times_taken
         request = replace(deps.request, uid=str(uuid.uuid4()))
         rescue = Rescue(
             replace(deps, request=request, presence=self._presence),
@@ -350,10 +382,10 @@ class AutomaticRescuer:
             before_defrag=partial(self._require_no_obstacle, find),
             on_wait=self._on_wait,
         )
-        self._live.allow_recount()
-        self._live.defragmented = False
+        self._live_data.allow_recount()
+        self._live_data.defragmented = False
         try:
-            rescued = await rescue.carry_out(0.0)
+            rescued = await rescue.carry_out(_NO_GRACE_SECONDS)
         except EtcdError as error:
             # Once the alarm is gone, all clients retry at once, and etcd may be too busy to answer.
             rescued = rescue.outcome_after_error(error)
@@ -362,24 +394,29 @@ class AutomaticRescuer:
         finally:
             self.blocked_seconds += rescue.blocked_seconds
             # An attempt that the health check refuses costs no ticket, and is soon repeated.
-            self._failures += self._tickets.times_taken > taken
-            # 8 s after the first failure, then doubling up to 15 minutes.
-            backoff = min(_LONGEST_BACKOFF, 2.0 ** min(self._failures + 2, 10))
-            self._retry_at = deps.clock.monotonic() + backoff
-        self._live.defragmented = rescued.ending is RunOutcome.ALARM_LEFT and not rescued.disarmed
-        # Another attempt would take a member down again, so none is made in this outage.
+            has_taken_lock = self._tickets.times_taken > times_taken_before
+            self._backoff.start(deps.clock.monotonic(), counts_as_failure=has_taken_lock)
+        self._live_data.defragmented = (
+            rescued.ending is RunOutcome.ALARM_LEFT and not rescued.disarmed
+        )
+        return self._conclude(rescue, rescued)
+
+    def _conclude(self, rescue: Rescue, rescued: RescueOutcome) -> Condition | None:
+        """Adjust the back-off to the outcome. Return the new condition, or None if it is unchanged."""
+        deps = self._deps
         if rescue.would_harm_a_member:
-            self._retry_at = math.inf
+            # Another attempt would take that member down again, so none is made in this outage.
+            self._backoff.give_up()
         elif rescued.reason == ForeignDefragmentation.reason:
-            self._retry_at += deps.timing.lock_margin
+            # Another client is defragmenting, so give it time to finish.
+            self._backoff.ends_at += deps.timing.lock_margin
         elif rescued.has_cut_off_member:
             why = f"Not rescued: {rescued.message}. {CUT_OFF_REMEDY}."
             return Condition(False, MemberUnreachable.reason, why)
         elif rescued.disarmed:
-            self._failures = 0
-            self._retry_at = -math.inf
-            self._saw_outage = False
-            self._live = LiveDataMeter(deps.clock, self._timeout)
+            self._backoff.reset()
+            self._has_seen_unresolved_outage = False
+            self._live_data = LiveDataMeter(deps.clock, self._timeout)
             self._dropped_history_note = ""
             return Condition(True, RESCUED, _describe_rescue(rescued))
         # No failure to report: NOSPACE is gone without us, another client is at work, or this process stops.
@@ -404,14 +441,13 @@ class AutomaticRescuer:
 
 def _describe_rescue(rescued: RescueOutcome) -> str:
     """Return the sentences that say what a successful rescue has done."""
-    steps = (
-        [f"dropped history up to revision {rescued.compacted_revision}"]
-        if rescued.compacted_revision
-        else []
-    )
+    steps = []
+    if rescued.compacted_revision:
+        steps.append(f"dropped history up to revision {rescued.compacted_revision}")
     if members := sum(run.state.defragmented for run in rescued.runs):
         reclaimed = format_size(sum(run.state.reclaimed_bytes for run in rescued.runs))
-        steps.append(f"defragmented {members} member{'s' * (members > 1)} ({reclaimed} reclaimed)")
+        plural = "s" if members > 1 else ""
+        steps.append(f"defragmented {members} member{plural} ({reclaimed} reclaimed)")
     left_out = (f"{note}." for note in rescued.notes_on_down_members)
     done = f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}."
     braked = rescued.brake_outcome.message if rescued.brake_outcome else ""

@@ -136,7 +136,9 @@ def test_the_values_are_sampled_before_a_burst_also_without_the_rescue(scene, mo
 def test_pages_that_were_just_freed_do_not_rule_out_a_backup_that_is_seen(monkeypatch):
     monkeypatch.setattr(prevention.EarlyCompactionDriver, "_has_just_freed_pages", lambda _: True)
     monkeypatch.setattr(
-        prevention.EarlyCompactionDriver, "_snapshot_wait", AsyncMock(return_value=0)
+        prevention.EarlyCompactionDriver,
+        "_seconds_until_full_in_snapshot",
+        AsyncMock(return_value=0),
     )
     monkeypatch.setattr(prevention, "keys_per_revision", lambda *_: 100)
     values, steps = ValueSizes.from_size_counts([(MIB // 16, 20_000)]), []

@@ -55,10 +55,10 @@ async def test_only_new_objects_beside_little_history_forbid_a_risk(
     )
     sizes = MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)
     prevention = prevention_of(dependencies(), Mock(sizes={0: sizes}))
-    prevention._history = history * QUOTA
-    await prevention._read_new_share(Mock(), Mock(kubernetes_prefix="/registry"))
+    prevention._history_bytes = history * QUOTA
+    await prevention._read_new_object_share(Mock(), Mock(kubernetes_prefix="/registry"))
     assert prevention.growth.new_object_share == pytest.approx(share, abs=0.02)
-    assert prevention._gains_little is little
+    assert prevention._is_mostly_new_objects is little
 
 
 async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(monkeypatch):
@@ -68,13 +68,13 @@ async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(
     )
     sampler = Mock(sizes={0: MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)}, alarms=())
     prevention, little = prevention_of(dependencies(), sampler), []
-    prevention._history = 0.02 * QUOTA
+    prevention._history_bytes = 0.02 * QUOTA
     prevention.growth.add(0, status(1, 0.5 * QUOTA), QUOTA)
     for at, used, new_share in ((10, 0.85, 1.0), (11, 0.86, 0.0), (12, 0.93, 0.0)):
         prevention.growth.add(at, status(at, used * QUOTA), QUOTA)
-        prevention._head, prevention.growth.new_object_share = at, new_share
-        await prevention._read_new_share(Mock(), Mock())
-        little.append(prevention._gains_little)
+        prevention._head_revision, prevention.growth.new_object_share = at, new_share
+        await prevention._read_new_object_share(Mock(), Mock())
+        little.append(prevention._is_mostly_new_objects)
     assert little == [True, True, False]
 
 
@@ -84,8 +84,8 @@ async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(
 def test_without_metrics_pages_that_a_compaction_has_not_freed_count_as_held(left, age, holds):
     in_use = int((0.5 + left) * QUOTA)
     prevention = prevention_of(dependencies(), Mock(sizes={1: MemberSizes(QUOTA, in_use, QUOTA)}))
-    prevention._began_at, prevention._baseline = -age, 0.5 * QUOTA
-    assert prevention._holds_pages(1) is holds
+    prevention._compaction_began_at, prevention._in_use_minus_written = -age, 0.5 * QUOTA
+    assert prevention._snapshot_pins_pages(1) is holds
 
 
 @pytest.mark.parametrize(
@@ -102,9 +102,9 @@ async def test_pages_that_were_not_freed_count_only_where_metrics_leave_a_snapsh
 ):
     in_use = int((0.5 + left) * QUOTA)
     prevention = prevention_of(dependencies(), Mock(sizes={1: MemberSizes(QUOTA, in_use, QUOTA)}))
-    prevention._began_at, prevention._baseline = -60, 0.5 * QUOTA
-    await prevention._backends.read(Mock(metrics=AsyncMock(return_value=page)), [1])
-    assert prevention._holds_pages(1) is holds
+    prevention._compaction_began_at, prevention._in_use_minus_written = -60, 0.5 * QUOTA
+    await prevention._metrics.read(Mock(metrics=AsyncMock(return_value=page)), [1])
+    assert prevention._snapshot_pins_pages(1) is holds
 
 
 @pytest.mark.parametrize(
@@ -116,7 +116,7 @@ def test_a_compaction_rules_out_a_snapshot_if_it_has_just_freed_pages_of_every_m
 ):
     sizes = {n: MemberSizes(QUOTA, int(s * QUOTA), QUOTA) for n, s in enumerate((0.48, other))}
     prevention = prevention_of(dependencies(), Mock(sizes=sizes))
-    prevention._began_at, prevention._baseline = -age, 0.5 * QUOTA
+    prevention._compaction_began_at, prevention._in_use_minus_written = -age, 0.5 * QUOTA
     assert prevention._has_just_freed_pages() is has_freed
 
 
@@ -148,7 +148,7 @@ def test_the_disk_of_a_member_that_does_not_answer_limits_the_copies():
             without_disproved_settings=lambda target: target,
         )
         prevention = prevention_of(dependencies(), sampler)
-        prevention._followed = 1
-        return prevention._beyond_quota(replace(TARGET, volume_size=None, hosts=hosts))
+        prevention._fullest_id = 1
+        return prevention._disk_bytes_beyond_quota(replace(TARGET, volume_size=None, hosts=hosts))
 
     assert beyond_quota(8, 2) == beyond_quota(2) < beyond_quota(8, 8) == beyond_quota(8)
