@@ -1,10 +1,11 @@
-"""Finds out who is at some addresses: asks them all at once, and compares their member lists.
+"""Finds the members of an etcd cluster from the endpoints that the user gave, which are called seeds.
 
-`cluster` calls it, and remembers the results. The *seeds* are the endpoints that the user gave. A *learner*
-is a member without a vote.
+Some seeds may be down, have an outdated member list, or lead to another cluster by now. So all are asked at
+once, and their answers are compared. To connect, `ClusterClient` calls `member_lists`, `check_one_cluster` and
+`newest_member_list`, in this order. The functions after those build the errors for failed attempts.
 
-A *vacant* endpoint is a seed at which no member is any more. `VacantClient` keeps `ClusterClient` from waiting
-there: a deleted machine in a cloud drops packets, so each request would take a whole timeout.
+A seed is vacant if no member is there any more. A deleted machine in a cloud drops packets, so each request to
+it would take a whole timeout. `unanswered_endpoints` finds such addresses, and `VacantClient` stands in there.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ DEFINITIVE_ERRORS = (
 # channel stays: a Defragment may be waiting on it.
 ADDRESS_LOST_ERRORS = (MemberUnreachable, errors.ConnectionLost, errors.WrongMember, errors.NotEtcd)
 # Seconds in which another etcd that has taken over an address nearby usually answers.
-_MOMENT = 0.05
+_VACANT_WAIT_SECONDS = 0.05
 
 
 async def first_answer(
@@ -100,12 +101,16 @@ async def member_lists(
 
     async with TaskGroup() as group:
         tasks = {client: group.create_task(_member_list(client)) for client in clients}
+        at_members = [task for client, task in tasks.items() if client.endpoint not in vacant]
+        at_vacant = [task for client, task in tasks.items() if client.endpoint in vacant]
         pending = set(tasks.values())
-        expected = {task for client, task in tasks.items() if client.endpoint not in vacant}
-        if expected:
-            pending -= (await asyncio.wait(expected, timeout=grace))[0]
-        if unexpected := pending - expected:
-            pending -= (await asyncio.wait(unexpected, timeout=min(grace, _MOMENT)))[0]
+        if at_members:
+            done, _ = await asyncio.wait(at_members, timeout=grace)
+            pending -= done
+        if at_vacant:
+            done, _ = await asyncio.wait(at_vacant, timeout=min(grace, _VACANT_WAIT_SECONDS))
+            pending -= done
+        # Without any list we cannot go on, so wait for the slow ones until one of them gives a list.
         while pending and not nonempty_member_lists(_answered(tasks)):
             _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
         answers = _answered(tasks)
@@ -135,19 +140,19 @@ async def newest_member_list(answers: MemberLists, timeout: float) -> MemberList
     if len({frozenset(answer.members) for answer in lists.values()}) == 1:
         return next(iter(lists.values()))
 
-    async def applied(client: MemberClient) -> int:
+    async def applied_index(client: MemberClient) -> int:
         try:
             return (await client.status(timeout=timeout)).raft_applied_index
         except EtcdError:
             return 0
 
     async with TaskGroup() as group:
-        indexes = {client: group.create_task(applied(client)) for client in lists}
-    best = max(lists, key=lambda client: indexes[client].result())
+        indexes = {client: group.create_task(applied_index(client)) for client in lists}
+    most_advanced = max(lists, key=lambda client: indexes[client].result())
     try:
-        return await best.member_list(linearizable=False, timeout=timeout)
+        return await most_advanced.member_list(linearizable=False, timeout=timeout)
     except EtcdError:
-        return lists[best]
+        return lists[most_advanced]
 
 
 def check_one_cluster(answers: MemberLists, cluster_id: int) -> None:
@@ -174,15 +179,21 @@ def check_one_cluster(answers: MemberLists, cluster_id: int) -> None:
 
 
 def no_member_list_error(answers: Sequence[MemberList | EtcdError]) -> EtcdError:
-    """Return one error for the failures of all seeds. A refusal is preferred to the lack of an answer."""
+    """Return one error for the failures of all seeds. A refusal is preferred to the lack of an answer.
+
+    If several seeds gave no answer, their errors are chained to the result as an ExceptionGroup. A diagnosis
+    gets them back with `endpoint_faults`, because each seed may have failed for another reason.
+    """
     faults = [answer for answer in answers if isinstance(answer, EtcdError)]
     refusals = [
         fault
         for fault in faults
         if not isinstance(fault, (*ADDRESS_LOST_ERRORS, errors.RPCTimeout))
     ]
-    if refusals or len(faults) == 1:
-        return (refusals or faults)[0]
+    if refusals:
+        return refusals[0]
+    if len(faults) == 1:
+        return faults[0]
     if not faults:
         return errors.LearnerRefused("only learners answer: name an endpoint of a voter as well")
     error = unreachable_error("no endpoint answers", faults)
@@ -218,7 +229,7 @@ def unreachable_error(
 
 def loopback_advice(member: Member, members: Iterable[Member]) -> str:
     """Say what works where several members advertise the same loopback address; else ""."""
-    urls = advertised_endpoints(member)[0]
+    urls, _invalid = advertised_endpoints(member)
     shared = sum(other.client_urls == member.client_urls for other in members) > 1
     if not (shared and urls and all(url.is_local for url in urls)):
         return ""
@@ -256,9 +267,12 @@ def unanswered_endpoints(asked: Iterable[MemberClient], answers: MemberLists) ->
     return {
         client.endpoint
         for client in asked
-        if not client.connected
-        and (
-            (answer := answers.get(client)) is None
-            or (isinstance(answer, EtcdError) and why_unreachable(answer) in SLOW_FAILURES)
-        )
+        if not client.connected and _is_silence(answers.get(client))
     }
+
+
+def _is_silence(answer: MemberList | EtcdError | None) -> bool:
+    """Whether nothing came back in time, or the attempt failed slowly: by a timeout, or for lack of a route."""
+    if answer is None:
+        return True
+    return isinstance(answer, EtcdError) and why_unreachable(answer) in SLOW_FAILURES

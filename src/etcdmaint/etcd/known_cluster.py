@@ -1,9 +1,12 @@
 """Decides whether an etcd with another cluster ID may be used in place of the one that was used so far.
 
 A restore can change the cluster ID. But an address can also pass to somebody else's etcd, as those of Pods do,
-and that etcd must not be changed. So another ID needs evidence, or a person's consent. An empty etcd is no
-exception: its owner may be about to fill it. A key that etcdmaint has written would be no evidence, because a
-backup can be older than that key.
+and that etcd must not be changed. So another ID needs a person's consent, or evidence: the same members, or the
+same Namespace kube-system. An empty etcd is no exception, because its owner may be about to fill it. A key that
+etcdmaint has written would be no evidence, because a backup can be older than that key.
+
+The evidence is kept in a `Fingerprint`. `load` starts from the one in an object's status. A new connection must
+pass `admit`, and then calls `remember_members`. While it is open, `refresh_kube_system_digest` adds the rest.
 """
 
 from __future__ import annotations
@@ -12,11 +15,14 @@ import math
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import TYPE_CHECKING
 
 from etcdmaint.errors import EtcdError, InvalidInput, UnknownCluster
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import Member, MemberList, format_id
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
 
 _REREAD_SECONDS = 600.0
 _RETRY_SECONDS = 60.0
@@ -24,8 +30,8 @@ _DEFAULT_PEER_PORT = 2380
 
 Peers = frozenset[tuple[str, str]]
 """Members' names, each with a peer URL."""
-ReadKubeSystem = Callable[[Iterable[Any]], Awaitable[str]]
-"""Is given `MemberClient`s. Returns a digest of their etcd's Namespace kube-system, or "" if it has none."""
+ReadKubeSystem = Callable[[Iterable["MemberClient"]], Awaitable[str]]
+"""Returns a digest of the etcd's Namespace kube-system, or "" if it has none."""
 
 
 def peers_of(members: Iterable[Member]) -> Peers:
@@ -33,7 +39,7 @@ def peers_of(members: Iterable[Member]) -> Peers:
     return frozenset((member.name, url) for member in members for url in member.peer_urls)
 
 
-def _is_default(peer_url: str) -> bool:
+def _is_default_peer_url(peer_url: str) -> bool:
     """Return whether this URL names no machine, so that any etcd with one member may have it."""
     with suppress(InvalidInput):
         peer = Endpoint.parse(peer_url)
@@ -52,7 +58,7 @@ class Fingerprint:
     def has_peers_of(self, members: Iterable[Member]) -> bool:
         """Return whether the members have exactly these names and peer URLs, and not only the default URL."""
         return self.peers == peers_of(members) and not all(
-            _is_default(url) for _, url in self.peers
+            _is_default_peer_url(url) for _, url in self.peers
         )
 
 
@@ -68,17 +74,19 @@ class KnownCluster:
     how_to_accept: str
     fingerprint: Fingerprint = Fingerprint()
     accepted_id: int = 0
-    _stored: Fingerprint | None = field(default=None, init=False)
-    _next_read: float = field(default=-math.inf, init=False)
+    _last_loaded: Fingerprint | None = field(default=None, init=False)
+    _digest_due_at: float = field(default=-math.inf, init=False)
 
     def load(self, stored: Fingerprint) -> None:
-        """Take over a stored fingerprint if it has changed. Otherwise this process knows as much, or more.
+        """Adopt the fingerprint that is stored in an object's status, unless the same was loaded last time.
 
-        What it lacks is kept, also for another cluster ID: a restore can bring back a status with only an ID.
+        An unchanged status must not overwrite what our connections have learned since. Parts that the status
+        lacks are kept, even for another cluster ID, because a restore can bring back a status that has only an
+        ID.
         """
-        if stored == self._stored:
+        if stored == self._last_loaded:
             return
-        self._stored = stored
+        self._last_loaded = stored
         self.fingerprint = Fingerprint(
             stored.cluster_id,
             stored.peers or self.fingerprint.peers,
@@ -87,33 +95,34 @@ class KnownCluster:
 
     def remember_members(self, cluster_id: int, members: Iterable[Member]) -> None:
         """Remember the member list of a connection that has passed `admit`."""
-        self._switch_to(cluster_id)
+        self._reset_if_other_cluster(cluster_id)
         self.fingerprint = replace(self.fingerprint, peers=peers_of(members))
 
-    def _switch_to(self, cluster_id: int) -> None:
+    def _reset_if_other_cluster(self, cluster_id: int) -> None:
+        """Start an empty fingerprint if the cluster ID has changed, and have kube-system read again soon."""
         if cluster_id != self.fingerprint.cluster_id:
             self.fingerprint = Fingerprint(cluster_id)
-            self._next_read = -math.inf
+            self._digest_due_at = -math.inf
 
     async def refresh_kube_system_digest(
-        self, cluster_id: int, voters: Iterable[Any], now: float
+        self, cluster_id: int, voters: Iterable[MemberClient], now: float
     ) -> None:
         """Read kube-system from a connected cluster, if that is due. `now` is in monotonic seconds.
 
         The read is repeated, because an API server may create the Namespace later, or encrypt it anew. It is no
         part of connecting, because a member that defragments answers no read.
         """
-        if now < self._next_read:
+        if now < self._digest_due_at:
             return
-        self._next_read = now + _RETRY_SECONDS
+        self._digest_due_at = now + _RETRY_SECONDS
         with suppress(EtcdError):
             digest = await self.read_kube_system(voters)
             if cluster_id == self.fingerprint.cluster_id:
                 self.fingerprint = replace(self.fingerprint, kube_system_digest=digest)
-                self._next_read = now + _REREAD_SECONDS
+                self._digest_due_at = now + _REREAD_SECONDS
 
-    async def admit(self, found: MemberList, clients: list[Any]) -> None:
-        """Raise UnknownCluster unless the etcd behind `clients` may be used."""
+    async def admit(self, found: MemberList, clients: list[MemberClient]) -> None:
+        """Raise UnknownCluster unless the etcd behind `clients`, whose members are `found`, may be used."""
         known = self.fingerprint
         cluster_id = found.header.cluster_id
         if known.cluster_id in (0, cluster_id) or cluster_id == self.accepted_id:
@@ -124,8 +133,7 @@ class KnownCluster:
         if known.kube_system_digest:
             try:
                 if await self.read_kube_system(clients) == known.kube_system_digest:
-                    self._switch_to(cluster_id)
-                    self.fingerprint = replace(known, cluster_id=cluster_id)
+                    self._carry_over(known, cluster_id)
                     return
             except EtcdError as error:
                 unread = f" Its Namespace kube-system could not be read ({error.reason})."
@@ -136,6 +144,15 @@ class KnownCluster:
             f"(members: {peers:.300}), and not to cluster {format_id(known.cluster_id)}.{unread} It may be "
             f"somebody else's etcd, so it is left alone. {self.acceptance_advice(cluster_id)}"
         )
+
+    def _carry_over(self, known: Fingerprint, cluster_id: int) -> None:
+        """Keep the fingerprint under a new cluster ID, because its digest has just been confirmed there.
+
+        If an etcd is admitted for another reason, `remember_members` drops the digest, which may be outdated.
+        """
+        if cluster_id != self.fingerprint.cluster_id:
+            self._digest_due_at = -math.inf
+        self.fingerprint = replace(known, cluster_id=cluster_id)
 
     def acceptance_advice(self, cluster_id: int) -> str:
         """Return the sentence that says how to accept this cluster."""

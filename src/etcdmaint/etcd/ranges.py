@@ -1,13 +1,14 @@
-"""Reads all keys in a range from one member, at one revision and in bounded memory.
+"""Reads all keys in a range from one member, page by page, at one revision and in bounded memory.
 
-It asks for *pages*: answers with a limited number of keys. With each page etcd counts what is left of the
-requested range, so paging through a whole keyspace takes quadratic time. `KeyWindow` therefore requests only a
-part of the range at a time. The caller decides what to do when a member or a revision goes away.
+Plain paging has two problems. First, with each page etcd counts all keys that are left in the requested range,
+so a whole keyspace takes quadratic time. `KeyWindow` therefore requests only a part of the range at a time.
 
-etcd takes no limit in bytes, and needs several times a page's size to answer. A page is sized by the values
-before it, which say nothing about another resource. So it ends with its resource, and the next one begins with
-a small page. The RangeStream of etcd 3.7 is not used: after small values it loads thousands of keys at once,
-however large they are.
+Second, etcd limits a page by keys and not by bytes, and needs several times its size in memory to answer. So
+`_PageSizer` chooses the number of keys from the values just read. Those say nothing about the next Kubernetes
+resource, so a page ends with its resource, and the next resource begins with a small page. The RangeStream of
+etcd 3.7 is not used, because after small values it loads thousands of keys at once, however large they are.
+
+The caller decides what to do when a member or a revision goes away.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import asyncio
 import math
 import re
 from collections.abc import AsyncGenerator, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.types import Chunk, KeyValue, common_prefix, prefix_end
@@ -31,18 +32,65 @@ _FIRST_PAGE_KEYS = 8
 # So a page has only this many keys, unless the round trips would slow the read. With half as many, a scan of
 # small values takes about a third longer.
 _USUAL_PAGE_KEYS = 128
-# The most bytes and keys of a page: about twice what kube-apiserver asks for at once, and with `low_memory`.
-_PAGE = (2 << 20, 1_000)
-_SMALL_PAGE = (512 << 10, 250)
 # A page may grow until it takes this many round trips to fetch and use. Waiting is then a third of the time.
 _ROUND_TRIPS_PER_PAGE = 3
 # So many values of etcd's largest default size still fit into an answer.
 _CAREFUL_PAGE_KEYS = 16
+# etcd's range_end for "up to the last key". Compare bounds with `_before`, which sorts this one last.
 _NO_END = b"\0"
 # The beginning of a resource's keys, such as /registry/pods/ or /registry/example.com/widgets/.
 _RESOURCE = re.compile(rb"/[^/]*/(?:[^/.]*\.[^/]*/)?[^/]*/")
 # Pages end with so many resources at most. Another application may have millions of such folders.
 _MAX_RESOURCES = 500
+
+
+class _PageLimits(NamedTuple):
+    max_bytes: int
+    max_keys: int
+
+
+# About twice what kube-apiserver asks for at once.
+_USUAL_LIMITS = _PageLimits(max_bytes=2 << 20, max_keys=1_000)
+_LOW_MEMORY_LIMITS = _PageLimits(max_bytes=512 << 10, max_keys=250)
+
+
+class _PageSizer:
+    """Chooses how many `keys` the next request asks for. That never changes which keys are read in the end."""
+
+    def __init__(self, limits: _PageLimits) -> None:
+        self.keys = _FIRST_PAGE_KEYS
+        self._limits = limits
+        self._max_keys_for_latency = _USUAL_PAGE_KEYS
+        # Pages stay small for so many more keys, because those were too large for one answer.
+        self._oversized_keys_left = 0
+
+    def start_resource(self) -> None:
+        """Go back to a small page, because nothing is known about the next resource's values."""
+        self.keys = min(self.keys, _FIRST_PAGE_KEYS)
+
+    def shrink(self) -> None:
+        """Ask for far fewer keys, after an answer was too large."""
+        self._oversized_keys_left = max(self._oversized_keys_left, self.keys)
+        self.keys = max(min(self.keys // 8, _CAREFUL_PAGE_KEYS), 1)
+
+    def adapt_to_latency(self, page_seconds: float, round_trip_seconds: float) -> None:
+        """Allow a distant member larger pages, given how long a full page took to fetch and use.
+
+        At a round trip of 1 ms, 128 keys in 10 ms stay 128. At 100 ms, 250 keys in 110 ms become 681.
+        """
+        keys = 0
+        if page_seconds > 0:  # The loop's clock may be too coarse for a page.
+            keys = int(self.keys * _ROUND_TRIPS_PER_PAGE * round_trip_seconds / page_seconds)
+        self._max_keys_for_latency = min(max(keys, _USUAL_PAGE_KEYS), self._limits.max_keys)
+
+    def adapt_to_values(self, page_keys: int, page_bytes: int) -> None:
+        """Ask for as many keys as fit if they are like those just read, but grow at most fourfold."""
+        self._oversized_keys_left -= page_keys
+        fitting_keys = self._limits.max_bytes * page_keys // page_bytes
+        max_keys = (
+            _CAREFUL_PAGE_KEYS if self._oversized_keys_left > 0 else self._max_keys_for_latency
+        )
+        self.keys = max(1, min(fitting_keys, 4 * self.keys, max_keys))
 
 
 class RangeReader:
@@ -65,9 +113,9 @@ class RangeReader:
         self._keys_only = keys_only
         self._serializable = serializable
         self._timeout = timeout
-        self._page = _SMALL_PAGE if low_memory else _PAGE
+        self._limits = _LOW_MEMORY_LIMITS if low_memory else _USUAL_LIMITS
         # Seconds of the quickest request for a page.
-        self._round_trip = math.inf
+        self._round_trip_seconds = math.inf
 
     async def newest_revision(self, key: bytes = b"\0") -> int:
         """Return the cluster's newest revision, which this member then has too. `key` must be readable."""
@@ -92,18 +140,15 @@ class RangeReader:
         Close it (`aclosing`). Raises RevisionCompacted, also in the middle, and other EtcdErrors.
         """
         window = KeyWindow(start, end, _PART_KEYS)
-        max_bytes, max_keys = self._page
-        # `keys` is what the next request asks for. `key_limit` bounds it by the member's distance.
-        key_limit = _USUAL_PAGE_KEYS
-        keys = _FIRST_PAGE_KEYS
-        # Pages stay small for so many more keys, which were too large for one answer.
-        refused = 0
+        sizer = _PageSizer(self._limits)
         resource_end = _NO_END
         resources_left = _MAX_RESOURCES
         now = asyncio.get_running_loop().time
+        # All keys before `window.position` have been yielded. It moves only past the keys of a page, or to the
+        # end of a request for which etcd has no more, so no key is skipped.
         while True:
             if not _before(window.position, resource_end):
-                keys = min(keys, _FIRST_PAGE_KEYS)
+                sizer.start_resource()
                 resource_end = _NO_END
                 resources_left -= 1
             ends_with_resource = _before(resource_end, window.bound)
@@ -112,53 +157,39 @@ class RangeReader:
                 answer = await self.client.range(
                     window.position,
                     resource_end if ends_with_resource else window.bound,
-                    limit=keys,
+                    limit=sizer.keys,
                     revision=revision,
                     serializable=self._serializable,
                     keys_only=self._keys_only,
                     timeout=self._timeout,
-                    bounded=keys > 1,
+                    bounded=sizer.keys > 1,
                 )
             except MessageTooLarge:
-                if keys == 1:
+                if sizer.keys == 1:
                     raise
-                refused = max(refused, keys)
-                keys = max(min(keys // 8, _CAREFUL_PAGE_KEYS), 1)
+                sizer.shrink()
                 continue
-            self._round_trip = min(self._round_trip, now() - began)
+            self._round_trip_seconds = min(self._round_trip_seconds, now() - began)
             if answer.kvs:
                 chunk = _chunk(list(answer.kvs))
                 window.advance_past([entry.key for entry in answer.kvs], answer.count)
-                refused -= len(answer.kvs)
                 resource_end = (
                     _end_of_resource(answer.kvs[-1].key) if resources_left > 0 else _NO_END
                 )
-                fitting = max_bytes * len(answer.kvs) // chunk.size
+                page_bytes = chunk.size
                 yield chunk
-                # Not held while the next one is waited for.
+                # Free this page's memory before the next one arrives.
                 del chunk
                 # The last page of a window is not full, so its time says nothing about a full one.
                 if answer.more:
-                    key_limit = min(self._keys_for_distance(keys, now() - began), max_keys)
-                allowed_keys = _CAREFUL_PAGE_KEYS if refused > 0 else key_limit
-                # The next page has the keys that fit into `max_bytes` at this page's sizes, and grows at most
-                # fourfold.
-                keys = max(1, min(fitting, 4 * keys, allowed_keys))
+                    sizer.adapt_to_latency(now() - began, self._round_trip_seconds)
+                sizer.adapt_to_values(len(answer.kvs), page_bytes)
             if not answer.more:
                 if ends_with_resource:
                     window.position = resource_end
                 elif not window.widen():
                     return
             del answer
-
-    def _keys_for_distance(self, keys: int, seconds: float) -> int:
-        """Return how many keys a page may have, if `keys` took `seconds` to fetch and use.
-
-        At a round trip of 1 ms, 128 keys in 10 ms stay 128. At 100 ms, 250 keys in 110 ms become 681.
-        """
-        if seconds <= 0:  # The loop's clock may be too coarse for a page.
-            return _USUAL_PAGE_KEYS
-        return max(int(keys * _ROUND_TRIPS_PER_PAGE * self._round_trip / seconds), _USUAL_PAGE_KEYS)
 
 
 def _end_of_resource(key: bytes) -> bytes:
@@ -172,20 +203,20 @@ def _chunk(entries: list[KeyValue]) -> Chunk:
 
 
 class KeyWindow:
-    """The part of a range from `position` up to but without `bound`, of about `most` keys.
+    """The part of a range from `position` up to but without `bound`, of about `max_keys` keys.
 
     The keys themselves show where a range can be cut. Those of the latest page share a prefix, and the keys
     with that prefix are about as many again, or ten times as many. When they are all read, the prefix is
     shortened by a byte: after `/pods/a12` comes the rest of `/pods/a1`.
     """
 
-    __slots__ = ("_end", "_most", "_prefix", "bound", "position")
+    __slots__ = ("_end", "_max_keys", "_prefix", "bound", "position")
 
-    def __init__(self, start: bytes, end: bytes, most: int) -> None:
+    def __init__(self, start: bytes, end: bytes, max_keys: int) -> None:
         self.position = start
         self.bound = end
         self._end = end
-        self._most = most
+        self._max_keys = max_keys
         self._prefix = b""
 
     def advance_past(self, keys: Sequence[bytes], counted: int) -> None:
@@ -195,7 +226,7 @@ class KeyWindow:
         """
         last = keys[-1]
         self.position = last + b"\0"
-        if counted <= self._most:
+        if counted <= self._max_keys:
             return
         # Take the prefix from the last quarter of the page: its first keys may belong to another resource.
         late_key = keys[len(keys) * 3 // 4]

@@ -1,8 +1,11 @@
-"""Measures the memory that a member on this host can have, and reads its --snapshot-count. It only reads.
+"""Measures how much memory an etcd member on this host can have, and reads its --snapshot-count, from /proc.
 
-The size is what the host can still give and what the member has, within the member's limits. A burst of writes
-also makes an API server on this host grow. Its *growth* beyond its *usual* size is counted as available, so
-that the burst does not shrink the size that it is judged by. All sizes are in bytes.
+A burst of writes can make etcd run out of memory, so callers compare its needs with this capacity. That is what
+the member has now plus what the host can still give, within the limits of the member's process and cgroups.
+
+The same burst also makes a kube-apiserver on this host grow, which would shrink the capacity just while the
+burst is judged by it. So whatever API servers take beyond their usual size, which is their smallest of the last
+six hours, still counts as available. All sizes are in bytes.
 """
 
 from __future__ import annotations
@@ -55,11 +58,14 @@ class _UsualSize:
 
     def at(self, minute: int) -> int | None:
         """Return the usual size; None if no API server has run recently."""
-        self.warm, self.starting = (
-            {at: size for at, size in least.items() if minute - at < _USUAL_MINUTES}
-            for least in (self.warm, self.starting)
-        )
+        self.warm = _recent(self.warm, minute)
+        self.starting = _recent(self.starting, minute)
+        # A server that has just started is still too small, so it counts only if there is no other reading.
         return min((self.warm or self.starting).values(), default=None)
+
+
+def _recent(size_by_minute: dict[int, int], minute: int) -> dict[int, int]:
+    return {at: size for at, size in size_by_minute.items() if minute - at < _USUAL_MINUTES}
 
 
 @dataclass(slots=True)
@@ -103,44 +109,55 @@ class LocalHosts:
 
     def _api_servers(self, member: LocalMember) -> Iterator[Path]:
         """Yield the API servers on this host, except those that are seen to use only another etcd on it."""
-        others = (each for each in self._disks.members if each.ids[0] != member.ids[0])
-        foreign = {port for each in others for port in _client_ports(each)} - _client_ports(member)
+        others = (each for each in self._disks.members if _cluster_id(each) != _cluster_id(member))
+        foreign_ports = {port for each in others for port in _client_ports(each)}
+        foreign_ports -= _client_ports(member)
         for process in member.process.parent.glob("[0-9]*"):
             with suppress(OSError):
                 is_server = process == member.process and member.is_embedded
                 is_server |= (process / "comm").read_bytes().startswith(_API_SERVERS)
-                if is_server and not _loopback_ports(process) <= foreign:
+                if is_server and not _uses_only(process, foreign_ports):
                     yield process
 
 
 def _measure(member: LocalMember, watched: _Watched, minute: int) -> Host | None:
+    """Return the member's memory capacity; None if /proc cannot be read.
+
+    For example, the host has 3 GiB available, the member uses 1 GiB, and an API server has grown from its usual
+    2 GiB to 4. Then the member and that growth share 3 + 1 + 2 = 6 GiB. If the member's own container is
+    limited to 4 GiB, its capacity is at most those 4.
+    """
     process = member.process
-    available = available_memory(process.parent)
-    own = anonymous_memory(process)
-    if available is None or own is None:
+    host_available = available_memory(process.parent)
+    member_bytes = anonymous_memory(process)
+    if host_available is None or member_bytes is None:
         return None
-    servers = {each: size for each in watched.api_servers if (size := anonymous_memory(each))}
-    if servers:
-        watched.usual.note(minute, sum(servers.values()), is_warm=all(map(_is_warm, servers)))
-    usual = watched.usual.at(minute)
+    server_sizes = {each: size for each in watched.api_servers if (size := anonymous_memory(each))}
+    if server_sizes:
+        watched.usual.note(
+            minute, sum(server_sizes.values()), is_warm=all(map(_is_warm, server_sizes))
+        )
+    usual_server_bytes = watched.usual.at(minute)
     # This is negative while an API server restarts, which will take its usual size again.
-    growth = sum(servers.values()) - (usual or 0)
+    server_growth = sum(server_sizes.values()) - (usual_server_bytes or 0)
     # Of a process that is an API server too, only the growth can be the member's.
-    if process in servers:
-        own = 0
-    shared = available + own + growth
-    memory = data_limit(process) or shared
-    groups = [cgroup_of(each) for each in servers]
-    for each in cgroup_limits(process):
-        room = each.limit - each.unreclaimable_bytes + own
-        if any(group and group.is_relative_to(each.path) for group in groups):
-            shared = min(shared, each.limit, room + growth)
+    if process in server_sizes:
+        member_bytes = 0
+    shared_capacity = host_available + member_bytes + server_growth
+    member_capacity = data_limit(process) or shared_capacity
+    server_cgroups = [cgroup_of(each) for each in server_sizes]
+    for cgroup in cgroup_limits(process):
+        # As for the host: what the cgroup can still give, plus what the member has of it.
+        cgroup_capacity = cgroup.limit - cgroup.unreclaimable_bytes + member_bytes
+        has_api_server = any(path and path.is_relative_to(cgroup.path) for path in server_cgroups)
+        if has_api_server:
+            shared_capacity = min(shared_capacity, cgroup.limit, cgroup_capacity + server_growth)
         else:
-            memory = min(memory, each.limit, room)
+            member_capacity = min(member_capacity, cgroup.limit, cgroup_capacity)
     return Host(
-        memory=HostCapacity(max(1, min(memory, shared)), SizeSource.MEASURED),
+        memory=HostCapacity(max(1, min(member_capacity, shared_capacity)), SizeSource.MEASURED),
         snapshot_count=watched.snapshot_count,
-        memory_with_api_server=None if usual is None else max(1, shared),
+        memory_with_api_server=None if usual_server_bytes is None else max(1, shared_capacity),
         measure_log=partial(measure_log, member),
     )
 
@@ -166,12 +183,17 @@ def _client_ports(member: LocalMember) -> set[str]:
     return {url.rpartition(":")[2] for url in urls.split(",")}
 
 
-def _loopback_ports(api_server: Path) -> set[str]:
-    """Return the ports of an API server's etcd servers, with "" for any that is not on loopback."""
+def _cluster_id(member: LocalMember) -> int:
+    cluster_id, _member_id = member.ids
+    return cluster_id
+
+
+def _uses_only(api_server: Path, loopback_ports: set[str]) -> bool:
+    """Whether all etcd servers of this API server are on this host's loopback address, at these ports."""
     flags = flags_of(api_server)
     urls = flags.get("--etcd-servers", "").split(",")
     urls += re.findall(r"[#;]([^,;]*)", flags.get("--etcd-servers-overrides", ""))
     found = (
         re.fullmatch(r"https?://(?:127\.0\.0\.1|localhost|\[::1\]):(\d+)", url) for url in urls
     )
-    return {each[1] if each else "" for each in found}
+    return all(match is not None and match[1] in loopback_ports for match in found)

@@ -1,10 +1,12 @@
-"""Opens a database as people keep it: as a file, in an archive, in a directory, or on standard input.
+"""Opens an etcd database as people keep it: as a file, in an archive, in a directory, or on standard input.
 
-`entry` is --file-entry: the path of the wanted database inside the archive or directory. The path "" is the
-source itself, as for a database that is only compressed.
+A plain database is opened directly. A directory is searched for the file that has the database, and an archive
+or a stream is unpacked to disk. If there are several databases, the user must name one with --file-entry
+(`entry`), because we must not guess which backup is meant. Whatever could not be searched is reported, because
+it may be the backup that the user wanted.
 
-`ArchiveSearch.databases` yields the databases in one file or stream. Meanwhile it fills `faults` with the
-damage that it meets, and `skipped` with what it cannot look into, both by such paths.
+Databases are named by their path inside the archive or directory. One that is merely compressed has no such
+path, so its name is "".
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import IO
+from typing import IO, TYPE_CHECKING
 
 from etcdmaint.errors import DamagedArchive, InvalidInput
 from etcdmaint.etcd.snapshot.bolt import meta_pages
@@ -26,9 +28,12 @@ from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, DatabaseFile
 from etcdmaint.etcd.snapshot.ownership import user_name
 from etcdmaint.files import MAX_UNPACKED_BYTES
 
+if TYPE_CHECKING:
+    from etcdmaint.etcd.snapshot.archives import ArchiveSearch
+
 # Files next to a member's database: a copy that a leader has sent, or that a defragmentation has left.
 _LEFTOVER = re.compile(r"(^|/)snap/([0-9a-f]{16}\.snap\.db|db\.tmp[.\d]*|tmp\d+)$")
-_LISTED = 50
+_MAX_LISTED = 50
 
 Note = Callable[[str], object]
 
@@ -45,10 +50,11 @@ def open_backup(
     At most `limit` bytes are unpacked. `note` is called to say which database was chosen, and what was skipped.
     A snapshot's checksum is computed from now on, until the file is closed.
     """
-    given = name = "standard input" if str(path) == "-" else str(path)
+    requested_name = "standard input" if str(path) == "-" else str(path)
+    name = requested_name
     try:
         if str(path) != "-" and path.is_dir():
-            path, entry = _in_directory(path, entry, limit, note)
+            path, entry = _find_in_directory(path, entry, limit, note)
             name = str(path)
         with _source(path) as (source, size):
             metas = meta_pages(partial(os.pread, source.fileno())) if size and not entry else []
@@ -56,10 +62,10 @@ def open_backup(
             if metas and metas[0].offset == 0:
                 file = DatabaseFile.from_descriptor(os.dup(source.fileno()), path, name)
             else:
-                file = _unpacked(source, size, path, name, entry, limit, note)
+                file = _open_from_archive(source, size, path, name, entry, limit, note)
     except OSError as error:
         raise InvalidInput(FILE_FLAG, f"{name} cannot be read: {_why(error)}") from None
-    if file.name != given:
+    if file.name != requested_name:
         note(f"reading {file.name}")
     file.start_checksum()
     return file
@@ -87,31 +93,27 @@ def _source(path: Path) -> Iterator[tuple[IO[bytes], int]]:
         yield source, file_status.st_size if stat.S_ISREG(file_status.st_mode) else 0
 
 
-def _unpacked(
+def _open_from_archive(
     source: IO[bytes], size: int, path: Path, name: str, entry: str | None, limit: int, note: Note
 ) -> DatabaseFile:
     """Search an archive or a stream, and open the one database that is meant. Raises InvalidInput."""
     from etcdmaint.etcd.snapshot.archives import ArchiveSearch
 
     search = ArchiveSearch(name, limit)
-    names = []
+    databases = []
     copy = None
     with ExitStack() as stack:
         for database in search.databases(source, size):
-            names.append(database.name)
+            databases.append(database.name)
             if copy is None and _is_meant(database.name, entry):
                 copy = stack.enter_context(database.on_disk())
-        problems = {each: f"cannot be read: {why}" for each, why in search.faults.items()}
-        problems |= search.skipped
-        messages = {each: f"{_joined(name, each)} {why}" for each, why in problems.items()}
-        if not names and not messages:
-            messages[""] = (
-                f"{name} is no database or snapshot of etcd and contains none, or its first pages are damaged"
-            )
-        chosen = _chosen(name, names, entry, list(messages.values()), damaged=bool(search.faults))
+        problems = _problems_by_path(search, name, has_databases=bool(databases))
+        chosen = _choose_database(
+            name, databases, entry, list(problems.values()), damaged=bool(search.faults)
+        )
         assert copy is not None
         file = DatabaseFile.from_descriptor(os.dup(copy.fileno()), path, _joined(name, chosen))
-    for each, text in messages.items():
+    for each, text in problems.items():
         # Damage around the chosen database may affect it. Any other problem is only reported.
         if each in search.faults and _contains(each, chosen):
             file.archive_fault = file.archive_fault or search.faults[each]
@@ -120,7 +122,18 @@ def _unpacked(
     return file
 
 
-def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tuple[Path, str]:
+def _problems_by_path(search: ArchiveSearch, name: str, *, has_databases: bool) -> dict[str, str]:
+    """Return a sentence for each entry of the archive `name` that was damaged, or could not be looked into."""
+    reasons = {each: f"cannot be read: {why}" for each, why in search.faults.items()}
+    reasons |= search.skipped
+    if not has_databases and not reasons:
+        return {
+            "": f"{name} is no database or snapshot of etcd and contains none, or its first pages are damaged"
+        }
+    return {each: f"{_joined(name, each)} {why}" for each, why in reasons.items()}
+
+
+def _find_in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tuple[Path, str]:
     """Find the file that has the database, and the database's name inside it."""
     from etcdmaint.etcd.snapshot.archives import MAX_ARCHIVE_ENTRIES, ArchiveSearch
 
@@ -145,20 +158,25 @@ def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tu
         locations |= {_joined(str(path.relative_to(folder)), each): (path, each) for each in inside}
         if not inside:
             damaged = damaged or bool(search.faults)
-            problems += [
-                f"{_joined(str(path), inner_name)} {why}"
-                for inner_name, why in search.skipped.items()
-            ]
-            problems += [f"{path} cannot be read: {why}" for why in search.faults.values()]
-            # Report a file that is named like a backup, but is none. `snapshot` and `backup` count only for an
-            # empty file, since the metadata files of k3s and kOps have such names too.
-            backup_name_pattern = r"(^|\.)db$" if size else r"(^|\.)db$|snapshot|backup"
-            if not (search.faults or search.skipped) and re.search(backup_name_pattern, path.name):
-                # It may be the newest backup, which has failed.
-                problems.append(f"{path} is no database of etcd, or its first pages are damaged")
-    for text in problems if locations else ():
-        note(text)
-    return locations[_chosen(str(folder), list(locations), entry, problems, damaged=damaged)]
+            problems += _why_no_database(path, size, search)
+    # Without any database, the problems become the text of the error instead.
+    if locations:
+        for text in problems:
+            note(text)
+    chosen = _choose_database(str(folder), list(locations), entry, problems, damaged=damaged)
+    return locations[chosen]
+
+
+def _why_no_database(path: Path, size: int, search: ArchiveSearch) -> list[str]:
+    """Say why the search of this file found no database. Return [] if it does not look like a backup."""
+    problems = [f"{_joined(str(path), inner)} {why}" for inner, why in search.skipped.items()]
+    problems += [f"{path} cannot be read: {why}" for why in search.faults.values()]
+    # A file that is only named like a backup may be the newest one, which has failed. `snapshot` and `backup`
+    # count only for an empty file, since the metadata files of k3s and kOps have such names too.
+    backup_name_pattern = r"(^|\.)db$" if size else r"(^|\.)db$|snapshot|backup"
+    if not problems and re.search(backup_name_pattern, path.name):
+        return [f"{path} is no database of etcd, or its first pages are damaged"]
+    return problems
 
 
 def _files(folder: Path, problems: list[str]) -> Iterator[Path]:
@@ -174,36 +192,39 @@ def _files(folder: Path, problems: list[str]) -> Iterator[Path]:
                 yield path
 
 
-def _chosen(
+def _choose_database(
     source_name: str,
-    names: Sequence[str],
+    databases: Sequence[str],
     entry: str | None,
     problems: Sequence[str],
     *,
     damaged: bool,
 ) -> str:
-    """Return the one name that is meant. Raises InvalidInput, which lists the choices."""
-    meant = [name for name in names if _is_meant(name, entry)]
-    if len(meant) == 1:
-        return meant[0]
-    if not names:
+    """Return the only one of the `databases` that matches `entry`. Otherwise raise InvalidInput."""
+    matches = [name for name in databases if _is_meant(name, entry)]
+    if len(matches) == 1:
+        return matches[0]
+    if not databases:
         message = (
-            "; ".join(problems[:_LISTED])
+            "; ".join(problems[:_MAX_LISTED])
             or f"{source_name} contains no database or snapshot of etcd"
         )
         raise (DamagedArchive if damaged else InvalidInput)(FILE_FLAG, message)
-    if not any(names):
+    is_merely_compressed = not any(databases)
+    if is_merely_compressed:
         raise InvalidInput(
             "--file-entry", f"{source_name} is a single database, and has no entries"
         )
-    if entry and meant:
+    if entry and matches:
         raise InvalidInput(
-            "--file-entry", f"{source_name} has {len(meant)} entries of this name: unpack it first"
+            "--file-entry",
+            f"{source_name} has {len(matches)} entries of this name: unpack it first",
         )
     # Names of backups end with their time, so the last ones are the newest.
-    listed = ", ".join(map(shlex.quote, sorted(names)[-_LISTED:]))
-    listed += f", and {len(names) - _LISTED} more" if len(names) > _LISTED else ""
-    contents = f"{len(names)} databases" if meant else f"no database named {entry or 'db'}"
+    listed = ", ".join(map(shlex.quote, sorted(databases)[-_MAX_LISTED:]))
+    if len(databases) > _MAX_LISTED:
+        listed += f", and {len(databases) - _MAX_LISTED} more"
+    contents = f"{len(databases)} databases" if matches else f"no database named {entry or 'db'}"
     raise InvalidInput(
         FILE_FLAG, f"{source_name} contains {contents}; choose one with --file-entry: {listed}"
     )

@@ -1,4 +1,8 @@
-"""Reads what a database says of its cluster, and the raft files next to it in a member's data directory.
+"""Reads a member's data directory, so that a diagnosis can tell why etcd does not start from it.
+
+etcd needs its database (`member/snap/db`), its raft snapshots (`member/snap/*.snap`) and its write-ahead log
+(`member/wal`) to agree with each other. `read_member_files` first reads the membership and the applied index
+from the database, and then adds the raft files, if the database lies in such a directory.
 
 Source: etcd's storage/schema (the buckets), api/snap (the names of files) and RecoverSnapshotBackend.
 """
@@ -56,85 +60,106 @@ class MemberFiles:
         return self.applied_index < self.raft_snapshot_index
 
 
-def read_member_files(file: DatabaseFile) -> MemberFiles:
-    """Read the members and the raft state, after `file.revisions` has ended. Damaged entries are left out."""
-    bucket = file.read_small_bucket
+def read_member_files(database: DatabaseFile) -> MemberFiles:
+    """Read what the database and the files next to it say about the member. Damaged entries are left out.
+
+    Read `database.revisions` to its end first, because only that finds the newest revision.
+    """
+    from_database = _read_database(database)
+    # The path of a database that was unpacked is that of its archive, and its name then has the entry too.
+    is_from_archive = database.name != str(database.path)
+    path = database.path.absolute()
+    if path.parts[-2:] != ("snap", "db") or is_from_archive:
+        return from_database
+    snap_folder = path.parent
+    try:
+        times_before = _times_written(snap_folder)
+        complete = _with_raft_files(from_database, snap_folder)
+        log_looks_damaged = bool(complete.wal and complete.wal.fault)
+        log_was_in_use = log_looks_damaged and _times_written(snap_folder) != times_before
+    except OSError as error:
+        return replace(from_database, error=f"{error.filename or snap_folder}: {error.strerror}")
+    # A running etcd can make the log look damaged, or the database look too old. Neither is a real fault then.
+    if log_was_in_use or (
+        complete.is_behind_raft_snapshot
+        and _has_applied_more(database, from_database.applied_index)
+    ):
+        return replace(from_database, error="etcd wrote to them while they were read")
+    return complete
+
+
+def _read_database(database: DatabaseFile) -> MemberFiles:
+    """Return what the database itself says about its cluster."""
+    bucket = database.read_small_bucket
     members = (_member(value) for value in bucket(b"members").values())
     removed = (re.fullmatch(rb"[0-9a-f]{1,16}", key) for key in bucket(b"members_removed"))
     index = bucket(b"meta").get(b"consistent_index")
     release = re.match(rb"\d+\.\d+", bucket(b"cluster").get(b"clusterVersion", b""))
-    files = MemberFiles(
-        has_checksum=file.is_snapshot,
-        revision=file.newest_revision,
+    return MemberFiles(
+        has_checksum=database.is_snapshot,
+        revision=database.newest_revision,
         members=tuple(sorted(filter(None, members), key=lambda member: member.name)),
         removed_member_ids=frozenset(int(key[0], 16) for key in removed if key),
         applied_index=int.from_bytes(index or b""),
         release=release[0].decode() if release else "",
     )
-    # Only a member's `snap/db` has raft files next to it. One from an archive has a name other than its path.
-    path = file.path.absolute()
-    if path.parts[-2:] != ("snap", "db") or file.name != str(file.path):
-        return files
-    try:
-        before = _times_written(path.parent)
-        with_raft = _with_raft_files(files, path.parent)
-        is_torn = with_raft.wal and with_raft.wal.fault and _times_written(path.parent) != before
-    except OSError as error:
-        return replace(files, error=f"{error.filename or path.parent}: {error.strerror}")
-    # A running etcd can make the log look damaged, or the database look too old. Neither is a real fault then.
-    if is_torn or (with_raft.is_behind_raft_snapshot and _has_applied_more(file, files)):
-        return replace(files, error="etcd wrote to them while they were read")
-    return with_raft
 
 
-def _times_written(snap: Path) -> dict[Path, int]:
+def _times_written(snap_folder: Path) -> dict[Path, int]:
     """Return when each segment of the log was last written. Raises OSError."""
-    segments = snap.parent.glob("wal/*.wal")
+    segments = snap_folder.parent.glob("wal/*.wal")
     return {path: path.stat().st_mtime_ns for path in segments if path.exists()}
 
 
-def _has_applied_more(file: DatabaseFile, files: MemberFiles) -> bool:
+def _has_applied_more(database: DatabaseFile, applied_index: int) -> bool:
     """Whether the database has gone on since its index was read, so that a raft snapshot may be newer."""
-    if not (file.has_changed() or file.is_replaced()):
+    if not (database.has_changed() or database.is_replaced()):
         return False
     try:
-        with DatabaseFile.open(file.path, may_change=True) as now:
+        with DatabaseFile.open(database.path, may_change=True) as now:
             index = now.read_small_bucket(b"meta").get(b"consistent_index")
     except InvalidInput:
         return True
-    return int.from_bytes(index or b"") != files.applied_index
+    return int.from_bytes(index or b"") != applied_index
 
 
-def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:
-    """Return `files` with the log and the newest raft snapshot of the directory `snap`. Raises OSError."""
-    wal = read_wal(snap.parent / "wal")
-    indexes = {
+def _with_raft_files(from_database: MemberFiles, snap_folder: Path) -> MemberFiles:
+    """Add the log, the newest raft snapshot, and what is wrong with the files' owner. Raises OSError."""
+    wal = read_wal(snap_folder.parent / "wal")
+    snapshot_indexes = {
         int(match[1], 16)
-        for path in snap.iterdir()
+        for path in snap_folder.iterdir()
         if (match := _RAFT_SNAPSHOT.fullmatch(path.name)) and path.stat().st_size
     }
     if wal and not wal.fault:
         # etcd ignores a snapshot that its log does not confirm.
-        indexes = {index for index in indexes & wal.snapshot_indexes if index <= wal.commit_index}
-    newest = max(indexes, default=0)
-    sent = snap / f"{newest:016x}.snap.db"
+        snapshot_indexes = {
+            index for index in snapshot_indexes & wal.snapshot_indexes if index <= wal.commit_index
+        }
+    newest = max(snapshot_indexes, default=0)
+    received_db = snap_folder / f"{newest:016x}.snap.db"
     wrong_owner = None
     is_roots_restore = False
-    # A database without any raft file was put there by hand, to be read.
-    if wal or indexes:
-        # A member publishes its client URLs at its first start.
-        has_started = any(member.client_urls for member in files.members)
-        is_roots_restore = bool(files.members) and not has_started and snap.stat().st_uid == 0
-        wrong_owner = find_wrong_owner(snap.parent, was_restored_by_root=is_roots_restore)
+    # A database without any raft file was put there by hand, to be read, so its owner does not matter.
+    if wal or snapshot_indexes:
+        is_roots_restore = _was_restored_by_root(from_database.members, snap_folder)
+        wrong_owner = find_wrong_owner(snap_folder.parent, was_restored_by_root=is_roots_restore)
     return replace(
-        files,
+        from_database,
         wrong_owner=wrong_owner,
         was_restored_by_root=is_roots_restore,
         in_directory=True,
         raft_snapshot_index=newest,
-        received_snapshot_db=sent.name if sent.is_file() else "",
+        received_snapshot_db=received_db.name if received_db.is_file() else "",
         wal=wal,
     )
+
+
+def _was_restored_by_root(members: tuple[Member, ...], snap_folder: Path) -> bool:
+    """Whether root has restored this directory, and no etcd has run on it."""
+    # A member publishes its client URLs at its first start.
+    has_started = any(member.client_urls for member in members)
+    return bool(members) and not has_started and snap_folder.stat().st_uid == 0
 
 
 def _member(value: bytes) -> Member | None:

@@ -1,7 +1,11 @@
 """Reads etcd's write-ahead log, and checks that of a stopped member as etcd does when it starts.
 
-A segment is a row of frames: a length of eight bytes, a record, and padding. Each record has a CRC-32C of all
-data so far. Source: etcd's storage/wal (decoder.go, ValidSnapshotEntries).
+etcd refuses to start if its log has a gap or a damaged record, and `read_wal` finds out whether it has. The log
+is a series of files (segments). Each is a row of frames: a length of eight bytes, a record, and padding. A
+record is a protobuf message with a type, a CRC-32C of all data so far, and data, which is a message again.
+
+Only a few numbers at the start of each message are needed, and some callers read no more than that start. So
+they are decoded by hand. Source: etcd's storage/wal (decoder.go, ValidSnapshotEntries).
 """
 
 from __future__ import annotations
@@ -14,16 +18,34 @@ from typing import Final
 
 import google_crc32c
 
-_SEGMENT: Final = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.wal")
-_NUMBER: Final = rb"([\x80-\xff]{0,9}[\x00-\x7f])"
-# The record's type, its CRC, and the length of its data.
-_RECORD: Final = re.compile(rb"\x08([\x01-\x05])\x10%b(?:\x1a%b|\Z)" % (_NUMBER, _NUMBER))
-_NUMBER_FIELD: Final = re.compile(rb"([\x08\x10\x18])" + _NUMBER)
-_METADATA, _ENTRY, _STATE, _CRC, _SNAPSHOT = range(1, 6)
-_FRAME_HEADER = 8
+_SEGMENT: Final = re.compile(r"(?P<sequence>[0-9a-f]{16})-(?P<first_index>[0-9a-f]{16})\.wal")
+
+# In protobuf, a field is a tag byte and a value. The tag is the field's number times 8, plus 0 for an integer
+# or 2 for bytes. An integer (varint) has 7 bits in each byte, and the top bit is set in all but its last byte.
+_VARINT: Final = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
+_NUMBER_FIELD: Final = re.compile(rb"(?P<tag>[\x08\x10\x18])(?P<value>%b)" % _VARINT)
+# A record up to its data: field 1 is the type, 2 the CRC, and 3, if present, begins with the data's length.
+_RECORD: Final = re.compile(
+    rb"\x08(?P<type>[\x01-\x05])\x10(?P<crc>%b)(?:\x1a%b|\Z)" % (_VARINT, _VARINT)
+)
+
+# The types of records.
+_METADATA = 1
+_ENTRY = 2
+_STATE = 3
+_CRC = 4
+_SNAPSHOT = 5
+# The numbers of the fields that we need from their data.
+_METADATA_MEMBER_ID = 1
+_METADATA_CLUSTER_ID = 2
+_ENTRY_INDEX = 3
+_STATE_COMMIT_INDEX = 3
+_SNAPSHOT_INDEX = 1
+
+_FRAME_HEADER_BYTES = 8
 # A record has its own fields, and an entry's type, term and index, within so many bytes.
-_RECORD_HEAD = 64
-_SECTOR = 512
+_RECORD_HEAD_BYTES = 64
+_SECTOR_BYTES = 512
 
 
 @dataclass(slots=True)
@@ -50,17 +72,18 @@ def read_wal(folder: Path) -> WriteAheadLog | None:
         return None
     log = WriteAheadLog()
     crc = 0
-    # A segment's name has its sequence number (group 1), and the index of its first entry (group 2).
-    first = int(segments[0][1], 16)
+    first = int(segments[0]["sequence"], 16)
     for sequence, segment in enumerate(segments, start=first):
-        if int(segment[1], 16) != sequence:
+        if int(segment["sequence"], 16) != sequence:
             log.fault = f"the segment before {segment[0]} is missing"
         else:
-            crc = _read_segment(folder / segment[0], log, crc, last=segment is segments[-1])
+            crc = _read_segment(
+                folder / segment[0], log, crc, is_last_segment=segment is segments[-1]
+            )
         if log.fault:
             return log
     # etcd reads from its newest snapshot on, and needs the segment that has that index.
-    if int(segments[0][2], 16) > max(log.snapshot_indexes, default=0):
+    if int(segments[0]["first_index"], 16) > max(log.snapshot_indexes, default=0):
         log.fault = f"the segment before {segments[0][0]} is missing"
     elif not log.member_id:
         log.fault = f"{segments[0][0]} is empty"
@@ -70,82 +93,105 @@ def read_wal(folder: Path) -> WriteAheadLog | None:
 def read_ids(segment: Path) -> tuple[int, int] | None:
     """Return the IDs of the cluster and the member, with which every segment begins. Raises OSError."""
     with segment.open("rb") as file:
-        head = file.read(_SECTOR)
-    while header := int.from_bytes(head[:_FRAME_HEADER], "little"):
+        head = file.read(_SECTOR_BYTES)
+    while header := int.from_bytes(head[:_FRAME_HEADER_BYTES], "little"):
         length, padding = _frame_sizes(header)
-        end = _FRAME_HEADER + length
-        if (record := _RECORD.match(head[:end], _FRAME_HEADER)) and record[1][0] == _METADATA:
+        end = _FRAME_HEADER_BYTES + length
+        record = _RECORD.match(head[:end], _FRAME_HEADER_BYTES)
+        if record and ord(record["type"]) == _METADATA:
             ids = _numbers(head[record.end() : end])
-            return ids.get(2, 0), ids.get(1, 0)
+            return ids.get(_METADATA_CLUSTER_ID, 0), ids.get(_METADATA_MEMBER_ID, 0)
         head = head[end + padding :]
     return None
 
 
 def first_index(segment: Path) -> int | None:
     """Return the index with which a segment begins; None if the file is no segment."""
-    return int(name[2], 16) if (name := _SEGMENT.fullmatch(segment.name)) else None
+    return int(name["first_index"], 16) if (name := _SEGMENT.fullmatch(segment.name)) else None
 
 
 def bytes_up_to(segment: Path, index: int) -> int:
     """Return how many bytes of a segment come before its first entry above `index`. Raises OSError."""
     end = 0
     with segment.open("rb") as file:
-        while header := int.from_bytes(file.read(_FRAME_HEADER), "little"):
+        while header := int.from_bytes(file.read(_FRAME_HEADER_BYTES), "little"):
             length, padding = _frame_sizes(header)
-            if not (record := _RECORD.match(head := file.read(min(length, _RECORD_HEAD)))):
+            head = file.read(min(length, _RECORD_HEAD_BYTES))
+            record = _RECORD.match(head)
+            if not record:
                 break
-            # Field 3 of an entry is its index.
-            if record[1][0] == _ENTRY and _numbers(head[record.end() :]).get(3, math.inf) > index:
+            if (
+                ord(record["type"]) == _ENTRY
+                and _numbers(head[record.end() :]).get(_ENTRY_INDEX, math.inf) > index
+            ):
                 break
-            end = file.seek(end + _FRAME_HEADER + length + padding)
+            end = file.seek(end + _FRAME_HEADER_BYTES + length + padding)
     return end
 
 
 def _frame_sizes(header: int) -> tuple[int, int]:
     """Return the lengths of a record and of its padding."""
     # The low 56 bits are the record's length. If the top bit is set, bits 56 to 58 are that of the padding.
-    return header & (1 << 56) - 1, header >> 56 & 7 if header >> 63 else 0
+    length = header & ((1 << 56) - 1)
+    is_padded = header >> 63
+    padding = (header >> 56) & 0b111 if is_padded else 0
+    return length, padding
 
 
-def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, last: bool) -> int:
+def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, is_last_segment: bool) -> int:
     """Record in `log` what a segment has, and return the CRC at its end."""
     end = 0
     size = path.stat().st_size
     state = b""
     with path.open("rb") as file:
-        while header := int.from_bytes(file.read(_FRAME_HEADER), "little"):
+        while header := int.from_bytes(file.read(_FRAME_HEADER_BYTES), "little"):
             length, padding = _frame_sizes(header)
             begin = end
-            end = end + _FRAME_HEADER + length + padding
+            end = end + _FRAME_HEADER_BYTES + length + padding
             frame = file.read(length + padding) if end <= size else b""
             if record := _RECORD.match(frame, 0, length):
-                kind = record[1][0]
-                stated = _varint(record[2])
+                kind = ord(record["type"])
+                stated_crc = _varint(record["crc"])
                 data = frame[record.end() : length]
-                # A CRC record carries the sum over from the segment before. In the first segment, it gives the
-                # start value.
-                crc = (crc or stated) if kind == _CRC else google_crc32c.extend(crc, data)
-            if not record or crc != stated:
+                crc = _next_crc(crc, kind, stated_crc, data)
+            if not record or crc != stated_crc:
                 # etcd cuts off a last record that a crash has left unfinished.
-                if not (last and (end > size or _is_torn(frame, begin + _FRAME_HEADER))):
+                is_unfinished = is_last_segment and (
+                    end > size or _is_torn(frame, begin + _FRAME_HEADER_BYTES)
+                )
+                if not is_unfinished:
                     log.fault = f"{path.name} has a damaged record at byte {begin}"
                 break
-            # Field 1 is the member's ID in the metadata, and the index in a snapshot. Field 3 of the state is
-            # the commit index.
             if kind == _STATE:
                 state = data
             elif kind == _METADATA:
-                log.member_id = _numbers(data).get(1, 0)
+                log.member_id = _numbers(data).get(_METADATA_MEMBER_ID, 0)
             elif kind == _SNAPSHOT:
-                log.snapshot_indexes.add(_numbers(data).get(1, 0))
-    log.commit_index = _numbers(state).get(3, log.commit_index)
+                log.snapshot_indexes.add(_numbers(data).get(_SNAPSHOT_INDEX, 0))
+    log.commit_index = _numbers(state).get(_STATE_COMMIT_INDEX, log.commit_index)
     return crc
 
 
+def _next_crc(crc: int, kind: int, stated_crc: int, data: bytes) -> int:
+    """Return the CRC that a record must state, if the sum over all records before it is `crc`."""
+    if kind != _CRC:
+        return int(google_crc32c.extend(crc, data))
+    # A segment begins with a CRC record, which repeats the sum of the segment before. For the oldest segment we
+    # have no sum yet, so we start from the stated one.
+    return crc or stated_crc
+
+
 def _is_torn(frame: bytes, offset: int) -> bool:
-    """Whether the part of a frame in some sector of the disk is all zeros."""
-    starts = range(-(offset % _SECTOR), len(frame), _SECTOR)
-    return any(not any(frame[max(start, 0) : start + _SECTOR]) for start in starts)
+    """Whether a crash has kept a part of the frame at this offset of the file from being written.
+
+    A disk writes whole sectors, and a new segment is filled with zeros. So such a part is all zeros.
+    """
+    for sector_start in range(offset - offset % _SECTOR_BYTES, offset + len(frame), _SECTOR_BYTES):
+        start = max(sector_start, offset) - offset
+        end = sector_start + _SECTOR_BYTES - offset
+        if not any(frame[start:end]):
+            return True
+    return False
 
 
 def _numbers(message: bytes) -> dict[int, int]:
@@ -153,7 +199,7 @@ def _numbers(message: bytes) -> dict[int, int]:
     numbers = {}
     position = 0
     while match := _NUMBER_FIELD.match(message, position):
-        numbers[match[1][0] >> 3] = _varint(match[2])
+        numbers[ord(match["tag"]) >> 3] = _varint(match["value"])
         position = match.end()
     return numbers
 
@@ -161,5 +207,5 @@ def _numbers(message: bytes) -> dict[int, int]:
 def _varint(encoded: bytes) -> int:
     number = 0
     for byte in reversed(encoded):
-        number = number << 7 | byte & 127
+        number = (number << 7) | (byte & 0x7F)
     return number

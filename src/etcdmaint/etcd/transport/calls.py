@@ -1,10 +1,12 @@
-"""Makes gRPC calls to one address: sets the deadline, logs in, translates errors, and verifies who answered.
+"""Makes gRPC calls to one etcd address: sets the deadline, logs in, translates errors, and checks who answered.
 
-Every gRPC call of the client is sent here. This module does not know what the calls are for: `client` does.
+An address can pass to another member or cluster, a token can expire, and a change of leader can drop a request.
+`RpcCaller.open` deals with all three, and every call goes through it. The subclass `MemberClient` has etcd's
+actual methods. `LoginSession` keeps the token, and `ResponseStream` reads the answers to one request.
 
-Each call declares its `LogEffect`: whether it writes to the raft log, by etcd's v3_server.go and its applier.
-Every member applies an entry, whichever member was asked. One that does not know the entry panics, also at
-each later start. So no error of the asked member shows that a call is safe during an upgrade.
+Each `Rpc` also declares whether it writes to the raft log (`LogEffect`, from etcd's v3_server.go). That matters
+during an upgrade: every member applies the entry, and an older one that does not know it panics, also at each
+later start, even though the member that was asked has accepted the call.
 """
 
 from __future__ import annotations
@@ -55,9 +57,11 @@ def logged_since(major: int, minor: int, patch: int = 0) -> LogEffect:
 
 
 # Seconds by which the server's deadline is later than ours, so that a timeout always gives the same error.
-_LONGER = 1.0
+_SERVER_DEADLINE_MARGIN = 1.0
+# A call whose deadline has just passed still gets a positive timeout.
+_MIN_TIMEOUT_SECONDS = 0.001
 # Seconds between two attempts while the leader changes.
-_LEADER_CHANGE = 0.05
+_LEADER_CHANGE_RETRY_SECONDS = 0.05
 
 
 RpcObserver = Callable[[str, str, float], None]
@@ -205,9 +209,10 @@ class RpcCaller:
         self._observer = observer
         self._login = access.login
         self._session = (session or LoginSession(self.authenticate)) if access.login else None
-        # Whether this peer has ever answered as etcd, and the channel of its last verified answer.
-        self._proven = False
-        self._verified_on: Callable[[], aio.Channel | None] = lambda: None
+        self._has_answered_as_etcd = False
+        # Returns the channel on which the expected member last answered. It is a weak reference, so that it
+        # does not keep a replaced channel open.
+        self._last_verified_channel: Callable[[], aio.Channel | None] = lambda: None
 
     async def __aenter__(self) -> Self:
         return self
@@ -255,7 +260,7 @@ class RpcCaller:
         return answer
 
     async def _unary_unbounded(self, rpc: Rpc, request: Any, timeout: float | None) -> Any:
-        """Send a request again whose answer was too large for the usual channel."""
+        """Like `unary`, without a limit on the answer's size. `MemberClient` uses it for large answers."""
         channel = await self._unbounded.ready(_now() + min(timeout or self.timeout, self.timeout))
         accept = partial(self._verify_answer, rpc)
         answers, answer = await self.open(rpc, request, timeout, accept, channel=channel)
@@ -268,11 +273,11 @@ class RpcCaller:
         Its answer does not show who sent it. MemberUnreachable means that the request was not sent.
         """
         channel = self._connection.channel
-        verified = channel is not None and channel is self._verified_on()
+        verified = channel is not None and channel is self._last_verified_channel()
         # Do not send the request over a new connection, or if it would need a new login first.
         if not verified or (self._session and not self._session.current):
             raise self.not_sent_error(rpc, f"{self.endpoint}: the connection has just broken")
-        answers, _ = await self.open(rpc, request, timeout, lambda _: None, channel=channel)
+        answers, _ = await self.open(rpc, request, timeout, accept=lambda _: None, channel=channel)
         answers.cancel()
 
     async def open(
@@ -285,99 +290,121 @@ class RpcCaller:
         endless: bool = False,
         channel: aio.Channel | None = None,
     ) -> tuple[ResponseStream, Any]:
-        """Send a request, and return the stream of its further answers, and its first answer.
+        """Send one request, and return the stream of its further answers, and its first answer.
 
-        That takes at most `timeout` seconds (None: the default). To connect and to log in may take the default
-        each, and no longer; a `Login.timeout` is added. The call itself has the same deadline, unless it is
-        `endless`. `accept` checks each answer in place of the usual check of who sent it.
+        The steps are to connect, to verify the member before a write, to log in, and to send. A request that
+        etcd has refused without any effect is sent again: once with a new token, and repeatedly in a change of
+        leader.
 
-        Only one request is sent, also where etcd would take a stream of them: gRPC says `Internal error from
-        Core` when a server refuses a stream that is still being written to.
+        - `timeout` is the seconds for all of that (None: `self.timeout`). Connecting and logging in get at most
+          `self.timeout` each, except that a login with its own `Login.timeout` comes on top.
+        - `accept` checks each answer in place of the usual check of who sent it. The channel is then not
+          recorded as verified.
+        - `endless` gives the server no deadline, for streams that stay open.
+        - `channel` is the connection to use. The request is then never sent again.
 
-        What etcd has refused before it began is sent again: once with a new token, and until the deadline in a
-        change of leader. On a `channel` that is given, it is sent once.
+        Even where etcd would take a stream of requests, we send only one, because gRPC says `Internal error
+        from Core` when a server refuses a stream that is still being written to.
         """
-        begun = _now()
-        limit = self.timeout if timeout is None else timeout
-        end = begun + limit
-        to_connect = min(limit, self.timeout)
+        started_at = _now()
+        limit_seconds = self.timeout if timeout is None else timeout
+        deadline = started_at + limit_seconds
+        connect_seconds = min(limit_seconds, self.timeout)
         check = accept or (lambda answer: self._verify_answer(rpc, answer))
-        code = "OK"
+        status_code = "OK"
         send_once = channel is not None
-        # An expired token is renewed once. A request that is sent only once gets no such renewal.
-        has_renewed_token = send_once
+        may_renew_token = not send_once
+        # Authenticate is how the session gets its token, so it cannot wait for one.
+        session = None if rpc is _AUTHENTICATE else self._session
         try:
-            channel = channel or await self._connection.ready(begun + to_connect, to_connect)
-            # Another etcd may have taken the address since the last connection. The answer to a write would
-            # show that too late. Authenticate is exempt, because no other call is answered before it.
-            is_write = rpc.log is not None and rpc.log.enters and rpc is not _AUTHENTICATE
-            if is_write and self.identity and channel is not self._verified_on():
-                channel = await self._verified_channel(rpc, end)
+            channel = channel or await self._connection.ready(
+                started_at + connect_seconds, connect_seconds
+            )
+            if self._must_verify_first(rpc, channel):
+                channel = await self._verify_member_before(rpc, deadline)
             while True:
-                # Authenticate is what a session itself sends.
-                session = None if rpc is _AUTHENTICATE else self._session
                 token = ""
-                asked_at = _now()
-                if session and self._login and self._login.timeout:
-                    token = await session.token(asked_at + max(self._login.timeout, self.timeout))
-                    end += _now() - asked_at
-                elif session:
-                    token = await session.token(min(end, asked_at + self.timeout))
-                seconds = max(end - _now(), 0.001)
+                if session:
+                    token, deadline = await self._token_and_deadline(session, deadline)
+                seconds_left = max(deadline - _now(), _MIN_TIMEOUT_SECONDS)
                 answers = None
                 try:
-                    with self.translating_errors(rpc, limit):
+                    with self.translating_errors(rpc, limit_seconds):
                         start = channel.unary_unary if rpc.unary else channel.unary_stream
                         call = start(rpc.path)(
                             request.SerializeToString(),
-                            timeout=None if endless else seconds + _LONGER,
+                            timeout=None if endless else seconds_left + _SERVER_DEADLINE_MARGIN,
                             metadata=(*metadata, ("token", token)) if token else metadata,
                         )
                     answers = ResponseStream(self, rpc, channel, call, check)
-                    del call  # An error would keep this frame, and so the call's socket.
-                    first = await answers.read(seconds, limit)
+                    # A traceback keeps our locals alive, and `call` would keep its socket open.
+                    del call
+                    first = await answers.read(seconds_left, limit_seconds)
                     if first is None:
                         # etcd never ends a call well without a message, so a proxy has done that.
                         raise self.call_failed_error(rpc, NOT_ETCD)
                     # The usual check has verified the member on this channel.
                     # `send_on_verified_channel` relies on that.
                     if accept is None:
-                        self._verified_on = weakref.ref(channel)
+                        self._last_verified_channel = weakref.ref(channel)
                     return answers, first
                 except BaseException as failure:
                     if answers:
                         answers.cancel()
                     # etcd drops a proposal during a change of leader, before it has had any effect.
                     if isinstance(failure, ProposalDropped) and not send_once:
-                        if _now() + _LEADER_CHANGE >= end:
+                        if _now() + _LEADER_CHANGE_RETRY_SECONDS >= deadline:
                             raise
-                        await asyncio.sleep(_LEADER_CHANGE)
+                        await asyncio.sleep(_LEADER_CHANGE_RETRY_SECONDS)
                         continue
                     if session is None or not isinstance(failure, TokenExpired):
                         raise
                     # Another call may have renewed the token already.
                     if session.current == token:
                         session.current = ""
-                    if has_renewed_token:
+                    if not may_renew_token:
                         raise
-                    has_renewed_token = True
+                    may_renew_token = False
         except EtcdError as failure:
-            code = failure.code
+            status_code = failure.code
             raise
         except BaseException:
-            code = "CANCELLED"
+            status_code = "CANCELLED"
             raise
         finally:
             if self._observer is not None:
-                self._observer(rpc.method, code, _now() - begun)
+                self._observer(rpc.method, status_code, _now() - started_at)
 
-    async def _verified_channel(self, rpc: Rpc, deadline: float) -> aio.Channel:
+    async def _token_and_deadline(
+        self, session: LoginSession, deadline: float
+    ) -> tuple[str, float]:
+        """Return a token and the call's deadline, which is later if the login has its own timeout."""
+        asked_at = _now()
+        if self._login and self._login.timeout:
+            token = await session.token(asked_at + max(self._login.timeout, self.timeout))
+            return token, deadline + (_now() - asked_at)
+        return await session.token(min(deadline, asked_at + self.timeout)), deadline
+
+    def _must_verify_first(self, rpc: Rpc, channel: aio.Channel) -> bool:
+        """Whether this is a write, on a channel on which the expected member has not answered yet.
+
+        Another etcd may have taken the address since the last connection, and the answer to a write would show
+        that too late. Authenticate is exempt, because no other call is answered before it.
+        """
+        is_write = rpc.log is not None and rpc.log.enters and rpc is not _AUTHENTICATE
+        return (
+            is_write and self.identity is not None and channel is not self._last_verified_channel()
+        )
+
+    async def _verify_member_before(self, rpc: Rpc, deadline: float) -> aio.Channel:
         """Ask who answers before `rpc` is sent, and return the channel on which the expected member has."""
         try:
-            await self.unary(MEMBER_LIST, pb.MemberListRequest(), max(deadline - _now(), 0.001))
+            await self.unary(
+                MEMBER_LIST, pb.MemberListRequest(), max(deadline - _now(), _MIN_TIMEOUT_SECONDS)
+            )
         except (RPCTimeout, ConnectionLost) as unknown:
             raise self.not_sent_error(rpc, unknown) from unknown
-        if (channel := self._verified_on()) is None:
+        if (channel := self._last_verified_channel()) is None:
             raise self.not_sent_error(rpc, f"{self.endpoint}: the connection has just broken")
         return channel
 
@@ -409,7 +436,12 @@ class RpcCaller:
         """Return the exception for a call that failed after it was sent. It was given so many `seconds`."""
         where = str(self.endpoint)
         return translate_rpc_error(
-            code, details, method=rpc.method, endpoint=where, seconds=seconds, proven=self._proven
+            code,
+            details,
+            method=rpc.method,
+            endpoint=where,
+            seconds=seconds,
+            proven=self._has_answered_as_etcd,
         )
 
     def not_sent_error(self, rpc: Rpc, why: object) -> MemberUnreachable:
@@ -435,7 +467,7 @@ class RpcCaller:
         sender = MemberIdentity(header.cluster_id, header.member_id)
         if sender.cluster_id == 0 or sender.member_id == 0:
             raise self.call_failed_error(rpc, NOT_ETCD)
-        self._proven = True
+        self._has_answered_as_etcd = True
         # Without an `identity`, any member may answer.
         wanted = self.identity or sender
         if sender == wanted:
