@@ -1,13 +1,10 @@
-"""Defines the data of a diagnosis: the `DiagnosisFacts` that it starts from, and the findings that it
-ends with.
+"""Defines the data of `etcdmaint diagnose`: the facts that it measures, and the findings that it reports.
 
-An examination fills the `DiagnosisFacts`. `conclusions.py` derives each `Finding` from them, with a
-`FindingLevel`, the `ObjectGroup` for its cause, and the advised `AdviceStep`s. A field that is marked `"shown":
-False` is left out of the JSON output.
+Measuring and judging are kept apart, so that the same rules can judge a running etcd and a database file
+without any I/O. The code in `measuring/` fills a `DiagnosisFacts`, and `conclusions.py` derives each `Finding`
+from it, with the objects that cause the problem (`ObjectGroup`) and the steps against it (`AdviceStep`).
 
-*Live* data are the current values, and *old* revisions (the *history*) are what a compaction drops. A *rescue*
-compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* is etcdmaint's service that compacts
-early, and rescues by itself.
+Throughout, live data means the current values, and history the old revisions that a compaction drops.
 """
 
 from __future__ import annotations
@@ -16,6 +13,7 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import Final
 
 from etcdmaint.compression.resources import BUILT_IN_RESOURCES
 from etcdmaint.defrag.duration.turn_limit import PastTurn
@@ -47,6 +45,8 @@ from etcdmaint.storage.sampling.live_sample import LiveSample
 from etcdmaint.storage.value_faults import FaultGroup, FaultyValues
 
 _QUOTA_FLAG = "--quota-backend-bytes="
+_HIDDEN: Final = {"shown": False}
+"""The metadata of a field that is left out of the JSON output."""
 
 
 class FindingLevel(StrEnum):
@@ -59,12 +59,13 @@ class FindingLevel(StrEnum):
     AT_RISK = "AT RISK"
     BUSY = "BUSY"
     WORKS = "WORKS"
+    """etcd works, although the finding may report a minor problem."""
     CHECKED = "CHECKED"
     """Of a file, which does not tell whether its etcd works: nothing urgent was found."""
 
 
 class StepPurpose(StrEnum):
-    """What a step is for. The first six are in the order of a plan, and the others belong to a neighbor."""
+    """What a step is for. A plan lists the first six in this order. The others stay with an adjacent step."""
 
     DO_NOT = "do not"
     PREPARATION = "preparation"
@@ -106,29 +107,21 @@ class ObjectGroup:
     """Whether `objects` counts only those of a sample."""
     other_writers: tuple[str, ...] = ()
     """Those that often wrote in the same second as `writer`, so that the writes may be theirs."""
-    subgroup: Subgroup | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
-    )
+    subgroup: Subgroup | None = field(default=None, compare=False, repr=False, metadata=_HIDDEN)
     """The subgroup with most of their bytes: objects that share an owner, a finished phase or a name prefix."""
-    may_have_finalizers: bool = field(
-        default=True, compare=False, repr=False, metadata={"shown": False}
-    )
+    may_have_finalizers: bool = field(default=True, compare=False, repr=False, metadata=_HIDDEN)
     """False if a sample has shown that nine tenths of them have none."""
     purge_sample: DisposableShare | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
+        default=None, compare=False, repr=False, metadata=_HIDDEN
     )
     """How much of the group a sample has shown to be disposable; None without one."""
     workflow_runs: WorkflowRuns | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
+        default=None, compare=False, repr=False, metadata=_HIDDEN
     )
     """The runs of Argo or Tekton that most of their bytes are, or belong to."""
-    is_left_by_deletion: bool = field(
-        default=False, compare=False, repr=False, metadata={"shown": False}
-    )
+    is_left_by_deletion: bool = field(default=False, compare=False, repr=False, metadata=_HIDDEN)
     """Whether a deletion has left most of these old revisions. The `writer` only wrote them long before."""
-    has_many_writers: bool = field(
-        default=False, compare=False, repr=False, metadata={"shown": False}
-    )
+    has_many_writers: bool = field(default=False, compare=False, repr=False, metadata=_HIDDEN)
     """Whether it sums up many small writers, such as the nodes that renew their Leases."""
 
     @property
@@ -153,15 +146,14 @@ class ObjectGroup:
         return "/".join(filter(None, (self.resource, self.namespace, self.name)))
 
     def __str__(self) -> str:
+        origin = f"by {self.writer_names}" if self.writer else ""
+        if self.is_left_by_deletion:
+            origin = "deleted"
         parts = [
             f"{self.percent}%{' of a sample' if self.sampled else ''}",
             f"about {format_size(self.bytes)}" if self.bytes else "",
             f"{'at least ' if self.sampled else ''}{self.objects} object{'s' if self.objects > 1 else ''}",
-            "deleted"
-            if self.is_left_by_deletion
-            else f"by {self.writer_names}"
-            if self.writer
-            else "",
+            origin,
             "by many writers" if self.has_many_writers else "",
             f"mostly {self.subgroup.describe('objects')}" if self.subgroup else "",
         ]
@@ -174,25 +166,21 @@ class AdviceStep:
 
     text: str
     command: str = ""
-    call: AdvisedCall | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
-    )
+    call: AdvisedCall | None = field(default=None, compare=False, repr=False, metadata=_HIDDEN)
     """The command as fields, if its checks can be run in advance."""
-    raises_quota: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    raises_quota: bool = field(default=False, compare=False, repr=False, metadata=_HIDDEN)
     role: StepPurpose = StepPurpose.CURE
-    effect: StepEffect = field(
-        default=StepEffect.NONE, compare=False, repr=False, metadata={"shown": False}
-    )
+    effect: StepEffect = field(default=StepEffect.NONE, compare=False, repr=False, metadata=_HIDDEN)
     expected_bytes_gained: int | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
+        default=None, compare=False, repr=False, metadata=_HIDDEN
     )
     """The bytes that it is expected to free, or to add to the limit; None where that is not known."""
     repeats_check: CheckName | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
+        default=None, compare=False, repr=False, metadata=_HIDDEN
     )
     """The check whose failure this warning repeats."""
     kubeconfig_identity: ClusterIdentity | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
+        default=None, compare=False, repr=False, metadata=_HIDDEN
     )
     """Whose cluster the kubeconfig leads to, if the step changes objects with it and does not verify that."""
 
@@ -206,201 +194,228 @@ class Finding:
     cause: str = ""
     evidence: tuple[ObjectGroup, ...] = ()
     steps: tuple[AdviceStep, ...] = ()
-    is_about_space: bool = field(
-        default=False, compare=False, repr=False, metadata={"shown": False}
-    )
+    is_about_space: bool = field(default=False, compare=False, repr=False, metadata=_HIDDEN)
     """Whether it is about space, so that the parts of the fullest member's file explain it."""
-    check: CheckName | None = field(
-        default=None, compare=False, repr=False, metadata={"shown": False}
-    )
+    check: CheckName | None = field(default=None, compare=False, repr=False, metadata=_HIDDEN)
     """The failed check, if it reports no more than that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiagnosisFacts:
-    """All that was measured of one etcd. Sizes are in bytes, and times in seconds.
+    """All that was measured of one etcd, grouped by subject. Sizes are in bytes, and times in seconds.
 
-    - `quorum_read_succeeded`: whether a read that needs a majority was answered; None if that is not known.
-    - `file_fault`: what of a database file is missing or damaged.
-    - `live_bytes`: the size of all current keys and values; None if they were not counted.
-    - `largest_groups`: the largest groups of live data.
-    - `most_history_groups`: the groups with the most bytes of old revisions.
-    - `writers`: the groups with the most writes in the last seconds, of all `writes_per_second`.
-    - `seconds_until_full`: the time until the quota is reached.
-      `forecast_basis` says in words what that rests on.
-    - `revisions_if_never_compacted`: the number of revisions, if none was ever dropped; else 0.
-    - `flags`: the flags that lead a command to this etcd.
-    - `storage_prefix`: where Kubernetes' keys are; "" if a command needs no flag for that.
-    - `unknown`: a line for each thing that could not be found out.
-    - `differences`: how the members' data differ.
+    An examination starts with the `members`, and each further measurement adds its fields with `replace`. A
+    measurement that fails or does not apply leaves their defaults. So 0 or an empty value can also mean "not
+    measured", and a rule must cope with any field being at its default.
     """
 
+    # The members and their health.
     members: tuple[MemberReport, ...]
+    cluster_id: int = 0
+    """The ID of a running etcd's cluster; 0 for a file."""
     quorum_read_succeeded: bool | None = None
-    file_fault: str = ""
+    """Whether a read that needs a majority was answered; None if that is not known."""
+    has_leader: bool = False
+    """Whether a member that answers follows a leader, and so a majority may run."""
     alarms: frozenset[AlarmKind] = frozenset()
-    live_bytes: int | None = None
-    largest_groups: tuple[ObjectGroup, ...] = ()
-    most_history_groups: tuple[ObjectGroup, ...] = ()
-    writers: tuple[ObjectGroup, ...] = ()
-    writes_per_second: float = 0.0
-    bytes_per_second: float = 0.0
-    seconds_until_full: float | None = None
-    forecast_basis: str = ""
-    compacted_seconds_ago: float | None = None
-    revisions_if_never_compacted: int = 0
-    flags: str = ""
-    storage_prefix: str = ""
-    unknown: tuple[str, ...] = ()
-    checks: tuple[Check, ...] = ()
     armed_alarms: tuple[ArmedAlarm, ...] = ()
-    differences: tuple[Difference, ...] = ()
-    history_bytes: int | None = None
-    """Bytes of old revisions. If this is None, the sum of `most_history_groups` counts."""
-    non_key_bytes: Mapping[str, int] = field(default_factory=dict)
-    """Bytes of what etcd stores apart from keys, such as leases, by name."""
-    page_slack_bytes: int = 0
-    """Bytes of partly filled pages. Only a file shows them."""
-    just_compacted: bool = False
-    """Whether next to nothing was written after the revision of the last compaction."""
-    leases: int = 0
-    most_written_groups: tuple[ObjectGroup, ...] = ()
-    """The groups with the most written bytes in the last seconds."""
-    writes_are_mostly_updates: bool = False
-    """Whether most of what is written now replaces values, and so becomes history."""
-    non_kubernetes_prefixes: frozenset[str] = frozenset()
-    """Those of `largest_groups` that are no Kubernetes resources."""
-    is_kubernetes: bool = False
-    stored: tuple[ObjectGroup, ...] = ()
-    """All live data, by resource and namespace."""
-    live_bytes_are_sampled: bool = False
-    """Whether `live_bytes` and `stored` come from a sample."""
+    """The `alarms`, each with the member for which it is armed."""
+    checks: tuple[Check, ...] = ()
+    """The results of the health checks."""
     deep: bool = False
     """Whether the members' checksums were to be compared, as with --deep."""
-    run_flags: tuple[str, ...] = ()
-    """The given flags that describe the members, such as their quota. A defragmentation needs them too."""
-    compressed: Mapping[str, bool] = field(default_factory=dict)
-    """The resources with values that gateways have compressed, and whether they still do."""
-    gateways: int = 0
-    frames: Mapping[str, int] = field(default_factory=dict)
-    """How many unencrypted values of each resource a file holds compressed."""
-    frame_encrypted_by_resource: Mapping[str, bool] = field(default_factory=dict)
-    """The resources in which a compressed value was met, and whether such a value is also encrypted."""
-    unreadable: str = ""
-    """Which running API server cannot read which of them."""
-    live_bytes_range: ByteRange | None = None
-    """The low and the high end of `live_bytes`; None where it is exact."""
-    value_faults: Mapping[FaultGroup, FaultyValues] = field(default_factory=dict)
-    file: MemberFiles | None = None
-    """What a file tells of its member; None for a running etcd."""
-    loads: tuple[tuple[CheckName, str, Load], ...] = ()
-    """A symptom, a member's name, and a load there that could cause it."""
-    has_brake_policy: bool | None = None
-    """Whether this etcd holds the admission policy for brakes; None where no brake could be set."""
-    growth_rates: GrowthRates | None = None
-    """How fast live data and history grow."""
-    unknown_sizes: tuple[str, ...] = ()
-    """Which of "volume" and "memory" quota protection would not know of the members' hosts."""
-    has_quota_protection: bool | None = False
-    """Whether quota protection was set up; None if it has run once, and may have ended."""
-    connection: str = ""
-    """The NAMESPACE/NAME of the EtcdConnection that was given, whose `defrag_policy` is known then."""
-    defrag_policy: str = ""
-    policy_reports: tuple[str, ...] = ()
-    """What each EtcdDefragPolicy of that connection says of itself."""
+    differences: tuple[Difference, ...] = ()
+    """How the members' data differ."""
     stray_endpoints: tuple[str, ...] = ()
     """The given endpoints that belong to no member."""
     just_restarted_members: tuple[str, ...] = ()
     """The members that have started in the last minutes, and have taken next to no writes since."""
-    has_leader: bool = False
-    """Whether a member that answers follows a leader, and so a majority may run."""
-    lease_sample: LeaseSample | None = None
-    distant_leader: DistantLeader | None = None
     compacting: frozenset[str] = frozenset()
     """The members that were working on a compaction when they reported their sizes."""
-    growth: Mapping[str, MemberGrowth] = field(default_factory=dict)
-    obstacles: Mapping[AdvisedCall, str] = field(default_factory=dict)
-    """What the checks of an advised command have against it, in a sentence."""
-    member_ids_filled_by_defrag: frozenset[int] = frozenset()
-    """The members whose last defragmentation by the operator has filled their disk."""
-    data_directory_disk: MeasuredDisk | None = None
-    """The volume that holds the `file`, if that is in a data directory. It may be a copy, on any host."""
+    slow_disk: Slowness | None = None
+    """The latency of the slowest disk, if one is or was too slow."""
+    distant_leader: DistantLeader | None = None
+    """Set if a majority would reach another voter sooner than it reaches the leader."""
+    loads: tuple[tuple[CheckName, str, Load], ...] = ()
+    """A symptom, a member's name, and a load there that could cause it."""
+    round_trip: float = 0.0
+    """The seconds from here to the member that was read, and back."""
     other_files_bytes: Mapping[str, int] = field(default_factory=dict)
     """The bytes that files other than etcd's take of a member's volume, where that was measured."""
-    profile: str = ""
-    """The installer whose files lead to this etcd."""
-    rescue_lock_is_held: bool = False
-    """Whether a client holds the lock that a rescue takes under NOSPACE."""
-    seconds_since_early_compaction: float | None = None
-    """The seconds since the operator's quota protection last compacted early."""
-    undeletable: Undeletable | None = None
-    """What keeps the first of `largest_groups` from being deleted."""
     refill_risk: str = ""
     """Under NOSPACE: why another fill of the quota may overload a member, as the end of a sentence."""
-    raised_quota: int = 0
-    """The quota that an earlier step has set, for the steps after it."""
-    protection_is_on_hold: bool = False
-    """Whether quota protection leaves NOSPACE armed, because the members have no room for more raft log."""
-    etcdctl_variables: frozenset[str] = frozenset()
-    """The names of the ETCDCTL_ variables that are set."""
-    has_operator: bool = False
-    """Whether etcdmaint's operator is installed in the Kubernetes of this etcd."""
-    sign_of_running_rescue: str = ""
-    """What suggests that a rescue is running, in a sentence."""
+    unknown: tuple[str, ...] = ()
+    """A line for each thing that could not be found out."""
+
+    # Only if a database file was read instead of a running etcd.
+    file: MemberFiles | None = None
+    """What a file tells of its member; None for a running etcd."""
+    file_fault: str = ""
+    """What of the file is missing or damaged."""
+    page_slack_bytes: int = 0
+    """The unused bytes in partly filled pages."""
+    data_directory_disk: MeasuredDisk | None = None
+    """The volume that holds the `file`, if that is in a data directory. It may be a copy, on any host."""
+    frames: Mapping[str, int] = field(default_factory=dict)
+    """How many unencrypted values of each resource are compressed."""
+
+    # Live data.
+    live_bytes: int | None = None
+    """The size of all current keys and values; None if they were not counted."""
+    live_bytes_range: ByteRange | None = None
+    """The low and the high end of `live_bytes`; None where it is exact."""
+    live_bytes_are_sampled: bool = False
+    """Whether `live_bytes` and `stored` come from a sample."""
+    live_sample: LiveSample | None = field(default=None, compare=False, repr=False)
+    """The sample behind `live_bytes`. It is kept for reuse, because taking another would hold up writes."""
+    stored: tuple[ObjectGroup, ...] = ()
+    """All live data, by resource and namespace."""
+    largest_groups: tuple[ObjectGroup, ...] = ()
+    """The groups of objects with the most live bytes, the largest first."""
+    non_kubernetes_prefixes: frozenset[str] = frozenset()
+    """Those of `largest_groups` that are no Kubernetes resources."""
+    undeletable: Undeletable | None = None
+    """What keeps the first of `largest_groups` from being deleted."""
+    deletable_in_etcd: Mapping[str, str] = field(default_factory=dict)
+    """The storage prefix of each large resource that may be deleted in etcd, past the API server."""
+    value_faults: Mapping[FaultGroup, FaultyValues] = field(default_factory=dict)
+    """The objects whose stored values have a fault, by group."""
+    non_key_bytes: Mapping[str, int] = field(default_factory=dict)
+    """Bytes of what etcd stores apart from keys, such as leases, by name."""
+    leases: int = 0
+    """The number of etcd leases."""
+    lease_sample: LeaseSample | None = None
+    """A sample of the leases, to judge what a change of leader would do to them."""
+
+    # History and its compaction.
+    history_bytes: int | None = None
+    """Bytes of old revisions. If this is None, the sum of `most_history_groups` counts."""
+    history_omits_deleted_keys: bool = False
+    """Whether `history_bytes` leaves out deleted keys, so that all that is not explained may be history."""
+    most_history_groups: tuple[ObjectGroup, ...] = ()
+    """The groups with the most bytes of old revisions."""
+    compacted_seconds_ago: float | None = None
+    just_compacted: bool = False
+    """Whether next to nothing was written after the revision of the last compaction."""
+    revisions_if_never_compacted: int = 0
+    """The number of revisions if etcd was never compacted; else 0."""
+    compaction_only_announced: bool = False
+    """Whether kube-apiserver's key compact_rev_key names a revision that is not compacted yet."""
+    compactor_may_lack_root: bool = False
+    """Whether history piles up, and the client that should compact may lack the role root that this needs."""
+    our_user_lacks_root: bool = False
+    """Whether history piles up, and etcd has denied our own user a call that needs the role root."""
+
+    # Writes and growth, from watching a running etcd for some seconds.
+    writes_per_second: float = 0.0
+    bytes_per_second: float = 0.0
+    writers: tuple[ObjectGroup, ...] = ()
+    """The groups with the most writes."""
+    most_written_groups: tuple[ObjectGroup, ...] = ()
+    """The groups with the most written bytes."""
+    writes_are_mostly_updates: bool = False
+    """Whether most of what is written now replaces values, and so becomes history."""
+    unexplained_bytes_per_second: float = 0.0
+    """The bytes that etcd took in a second, if the watched writes explain little of them; else 0.
+
+    `most_written_groups` is then empty, since the writers that were seen are not the cause.
+    """
+    growth: Mapping[str, MemberGrowth] = field(default_factory=dict)
+    """How each member's file has grown during the diagnosis, by the member's name."""
+    growth_rates: GrowthRates | None = None
+    """How fast live data and history grow."""
+    seconds_until_full: float | None = None
+    """The time until etcd is full; None if there is no forecast."""
+    forecast_basis: str = ""
+    """What that forecast rests on, in words."""
+
+    # The Kubernetes that stores its objects in this etcd.
+    is_kubernetes: bool = False
+    api_servers_down: bool = False
+    """Whether etcd shows that the API servers have stopped renewing their Leases."""
     has_helm: bool = False
     """Whether a Secret of a Helm release was seen."""
-    slow_disk: Slowness | None = None
+    has_brake_policy: bool | None = None
+    """Whether the admission policy of `etcdmaint brake` exists; None if no writer could be stopped so."""
+
+    # Compression by etcdmaint's gateways, which are proxies between the API servers and etcd.
+    gateways: int = 0
+    """The number of gateways that have a record in this etcd."""
+    compressed: Mapping[str, bool] = field(default_factory=dict)
+    """The resources with values that gateways have compressed, and whether they still do."""
+    frame_encrypted_by_resource: Mapping[str, bool] = field(default_factory=dict)
+    """The resources in which a compressed value was met, and whether such a value is also encrypted."""
+    unreadable: str = ""
+    """A message on which running API server cannot read which compressed resources."""
+
+    # Quota protection, the etcdmaint service that compacts early as etcd fills up, and rescues it from NOSPACE.
+    # A rescue compacts, defragments, and disarms the alarm.
+    has_quota_protection: bool | None = False
+    """Whether quota protection was set up; None if it has run once, and may have ended."""
+    unknown_sizes: tuple[str, ...] = ()
+    """Which of "volume" and "memory" quota protection would not know of the members' hosts."""
+    seconds_since_early_compaction: float | None = None
+    """The seconds since the operator's quota protection last compacted early."""
+    protection_is_on_hold: bool = False
+    """Whether quota protection leaves NOSPACE armed, because the members have no room for more raft log."""
+    rescue_lock_is_held: bool = False
+    """Whether a client holds the lock that a rescue takes under NOSPACE."""
+    sign_of_running_rescue: str = ""
+    """What suggests that a rescue is running, in a sentence."""
+
+    # What etcdmaint's operator and earlier runs have recorded.
+    has_operator: bool = False
+    """Whether etcdmaint's operator is installed in the Kubernetes of this etcd."""
+    connection: str = ""
+    """The NAMESPACE/NAME of the EtcdConnection that was given."""
+    defrag_policy: str = ""
+    """The name of that connection's first EtcdDefragPolicy."""
+    policy_reports: tuple[str, ...] = ()
+    """What each EtcdDefragPolicy of that connection says of itself."""
     reported: tuple[str, ...] = ()
     """What the operator has found about the cause, in sentences."""
+    flood: ObjectGroup | None = None
+    """The source of a flood of new objects that the operator reports. It has names, but no figures to show."""
     only_operator_sees_flood: bool = False
     """Whether the operator sees live data grow, although the watched writes did not show it."""
+    member_ids_filled_by_defrag: frozenset[int] = frozenset()
+    """The members whose last defragmentation by the operator has filled their disk."""
+    turns: tuple[PastTurn, ...] = ()
+    """The recent defragmentations of single members, as recorded in this etcd."""
+
+    # What the advised commands need to reach this etcd and its Kubernetes.
+    flags: str = ""
+    """The flags that lead a command to this etcd."""
+    run_flags: tuple[str, ...] = ()
+    """The given flags that describe the members, such as their quota. A defragmentation needs them too."""
     api_flags: tuple[str, ...] = ()
     """The given --kubeconfig and --context."""
+    pinning_flags: tuple[str, ...] = ()
+    """The default kubeconfig and context as flags, because another terminal may have other defaults."""
+    key_flags: tuple[str, ...] = ()
+    """The given --encryption-config."""
+    storage_prefix: str = ""
+    """Where Kubernetes' keys are; "" if a command needs no flag for that."""
+    profile: str = ""
+    """The installer whose files lead to this etcd."""
+    installer: EtcdInstaller | None = None
+    """Where the `profile` keeps this etcd's settings, if that is known."""
     host_kubeconfig: str = ""
     """The installer's kubeconfig, if commands use that."""
     statefulset: str = ""
     """NAMESPACE/NAME, with --statefulset."""
     identity: ClusterIdentity = ClusterIdentity.UNKNOWN
     """Whose cluster a command reaches with `api_flags` and `host_kubeconfig`."""
-    flood: ObjectGroup | None = None
-    """The source of the flood that the operator sees. It has names, and no figures to show."""
-    pinning_flags: tuple[str, ...] = ()
-    """The default kubeconfig and context, if they have led to this etcd. Another terminal may have others."""
-    key_flags: tuple[str, ...] = ()
-    """The given --encryption-config."""
-    api_servers_down: bool = False
-    """Whether etcd shows that the API servers have stopped renewing their Leases."""
-    deletable_in_etcd: Mapping[str, str] = field(default_factory=dict)
-    """The resources of `largest_groups` that may be deleted past the API server, each with its
-    storage prefix.
-    """
-    round_trip: float = 0.0
-    """The seconds from here to the member that was read, and back."""
-    installer: EtcdInstaller | None = None
-    """Where the `profile` keeps this etcd's settings, if that is known."""
+    etcdctl_variables: frozenset[str] = frozenset()
+    """The names of the ETCDCTL_ variables that are set."""
+
+    # Set while the advice is planned and checked.
+    obstacles: Mapping[AdvisedCall, str] = field(default_factory=dict)
+    """Why an advised command would refuse to run, in a sentence."""
     copy_is_too_large: bool = False
     """Whether `defrag` would skip a member as it is now, for a lack of time or of room on its disk."""
-    compaction_only_announced: bool = False
-    """Whether compact_rev_key announces a revision that is not compacted."""
-    compactor_may_lack_root: bool = False
-    """Whether history stays that a client should compact, and etcd shows a sign of users."""
-    our_user_lacks_root: bool = False
-    """Whether history stays, and etcd has denied our own user a call that needs the role root."""
-    turns: tuple[PastTurn, ...] = ()
-    """The recent defragmentations that runs have recorded in this etcd."""
-    unexplained_bytes_per_second: float = 0.0
-    """The bytes that etcd took in a second, if the watched writes explain little of them; else 0.
-
-    `most_written_groups` is then empty, since the writers that were seen are not the cause.
-    """
-    live_sample: LiveSample | None = field(default=None, compare=False, repr=False)
-    """The sample behind `live_bytes`. The checks of the advised commands use it: another would hold up
-    writes.
-    """
-    cluster_id: int = 0
-    """The ID of a running etcd's cluster; 0 for a file."""
-    history_omits_deleted_keys: bool = False
-    """Whether `history_bytes` leaves out deleted keys, so that all that is not explained may be history."""
+    raised_quota: int = 0
+    """The quota that an earlier step of the advice sets, for the commands after it; else 0."""
 
     @property
     def saw_writes(self) -> bool:
@@ -445,9 +460,8 @@ class DiagnosisFacts:
         It may not if one of them is known to run, or if half of the voters do not answer.
         """
         missing = [each for each in self.members if each.error and not each.defragmenting]
-        if 2 * len(self.unreachable_voters) >= len(self.voters) or not all(
-            each.may_be_down for each in missing
-        ):
+        lacks_majority = 2 * len(self.unreachable_voters) >= len(self.voters)
+        if lacks_majority or not all(each.may_be_down for each in missing):
             return ()
         return tuple(member.name for member in missing)
 
@@ -456,10 +470,12 @@ class DiagnosisFacts:
         return self.growth.get(member.name, MemberGrowth())
 
     def describe_file_growth(self, within: float = math.inf) -> str:
-        """Return a blank and a sentence on the first growing file to be full `within` that time, or ""."""
-        grown = [(each.seconds_until_full, name) for name, each in self.growth.items() if each.file]
-        full_in, name = min(grown, default=(math.inf, ""))
-        return f" {name}'s {self.growth[name]}." if full_in < within else ""
+        """Return a sentence to append on the file that is full first, if that is `within` so many seconds."""
+        deadlines = [
+            (growth.seconds_until_full, name) for name, growth in self.growth.items() if growth.file
+        ]
+        seconds_until_full, name = min(deadlines, default=(math.inf, ""))
+        return f" {name}'s {self.growth[name]}." if seconds_until_full < within else ""
 
     def describe_alarm(self, kind: AlarmKind) -> str:
         """Say that an alarm is armed, and for whom."""

@@ -1,7 +1,10 @@
-"""Summarizes an etcd cluster for the reports of `status` and `diagnose`: its members, lock and history.
+"""Summarizes an etcd cluster for the reports of `status` and `diagnose`.
 
-`read_summary` takes a *survey*, which is every member's status and /metrics, and `summarize` turns it into a
-`ClusterSummary`. What no member reports is None, never a guess. Sizes are in bytes.
+The summary has each member's sizes and raft state, how far history is compacted, and who holds the lock that
+keeps etcdmaint's defragmentations apart. It is needed most when etcd is broken, so a failed request does not
+end it: its error is passed on as a value and reported, and what no member tells is None.
+
+`read_summary` makes the requests, and `summarize` turns their answers into a `ClusterSummary`.
 """
 
 from __future__ import annotations
@@ -13,14 +16,14 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from fractions import Fraction
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from etcdmaint.compaction.manual import History, read_history
 from etcdmaint.defrag.locking.lock import HeldLock, read_lock
 from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
-from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.etcd.types import AlarmKind, Member, MemberStatus
 from etcdmaint.health.check_result import Check
 from etcdmaint.health.checks.availability import ArmedAlarm, armed_alarms
 from etcdmaint.health.checks.checklist import run_checks
@@ -45,12 +48,7 @@ NO_ELECTION = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberReport:
-    """One member's line of the summary. `error` says why it has no figures.
-
-    - `quota`: -1 for none, as etcd reports it.
-    - `lag`: how many of the leader's raft entries it has not applied yet.
-    - `sends_backup`: whether a snapshot is being read from it. With `hides_backup`, its metrics may miss one.
-    """
+    """One member's line of the summary. Sizes are in bytes. `error` says why it has no figures."""
 
     name: str
     member_id: int
@@ -60,9 +58,12 @@ class MemberReport:
     db_size: int | None = None
     db_size_in_use: int | None = None
     reclaimable: int | None = None
+    """The free pages in its file, which a defragmentation gives back."""
     quota: int | None
+    """-1 for none, as etcd reports it."""
     raft_term: int | None = None
     lag: int | None = None
+    """How many of the leader's raft entries it has not applied yet."""
     alarms: tuple[AlarmKind, ...]
     defragmenting: bool | None
     error: str | None
@@ -73,20 +74,17 @@ class MemberReport:
     quota_source: str | None = None
     peer_urls: tuple[str, ...] = ()
     sends_backup: bool = field(default=False, metadata={"shown": False})
+    """Whether its metrics show that a client is downloading a snapshot."""
     hides_backup: bool = field(default=False, metadata={"shown": False})
+    """Whether its release of etcd undercounts gRPC calls, so that `sends_backup` may miss a download."""
     disk: Disk | None = field(default=None, repr=False, metadata={"shown": False})
 
     @property
     def size_limit_bytes(self) -> int | None:
-        """The size of the file at which the quota or the volume ends, whichever is first; None if not known."""
-        quota = self.quota if (self.quota or 0) > 0 else None
-        return min(
-            filter(
-                None,
-                (quota, self.disk.db_size_limit_before_quota(self.quota) if self.disk else None),
-            ),
-            default=None,
-        )
+        """The dbSize at which the quota is reached or the volume is full, whichever is first, if known."""
+        quota_limit = self.quota if (self.quota or 0) > 0 else None
+        volume_limit = self.disk.db_size_limit_before_quota(self.quota) if self.disk else None
+        return min((limit for limit in (quota_limit, volume_limit) if limit), default=None)
 
     @property
     def may_be_down(self) -> bool:
@@ -134,7 +132,7 @@ def _size(size: int | None) -> str:
 
 @dataclass(frozen=True, slots=True)
 class LockHolderReport:
-    """Who holds the cluster's lock, for which run, since when, and which member is in flight."""
+    """Who holds the cluster's lock, for which run, since when, and which member it is working on."""
 
     holder: str
     run: str
@@ -174,27 +172,18 @@ async def read_summary(
     count_keys: bool = False,
     volumes: Volumes,
 ) -> tuple[Survey, ClusterSummary]:
-    """Take a survey, and read the lock and the history meanwhile. The arguments are `take_survey`'s."""
+    """Ask every member for its status and /metrics (the survey), and read the lock and the history meanwhile.
 
-    async def any_answer(question: Callable[..., Awaitable[T]]) -> T | EtcdError:
-        try:
-            async with asyncio.timeout(timeout):
-                return (await ask_any_voter(cluster, lambda one: question(one, timeout=timeout)))[1]
-        except TimeoutError:
-            return EtcdError(f"no answer within {timeout:g} s")
-        except EtcdError as error:
-            return error
-
-    # The read of the lock also serves as the survey's test of a majority.
-    async def read() -> EtcdError | None:
-        return read_error_of(await lock)
-
+    The arguments are those of `take_survey`.
+    """
     async with TaskGroup() as group:
-        lock = group.create_task(any_answer(read_lock))
-        history_task = group.create_task(any_answer(read_history))
+        lock_task = group.create_task(_answer_or_error(cluster, read_lock, timeout))
+        history_task = group.create_task(_answer_or_error(cluster, read_history, timeout))
+        # The survey tests for a majority with a linearizable read, which it awaits alongside its own requests.
+        # Reading the lock is such a read, so no other is sent.
         survey = await take_survey(
             cluster,
-            read(),
+            read=_read_error_when_done(lock_task),
             now=time.time(),
             timeout=timeout,
             quota_bytes=quota_bytes,
@@ -207,11 +196,29 @@ async def read_summary(
     for member in cluster.members:
         with contextlib.suppress(EtcdError):
             endpoints[member.id] = cluster.endpoint(member.id).url
-    return survey, summarize(survey, endpoints, lock.result(), history)
+    return survey, summarize(survey, endpoints, lock_task.result(), history)
+
+
+async def _answer_or_error(
+    cluster: ClusterClient, question: Callable[..., Awaitable[T]], timeout: float
+) -> T | EtcdError:
+    """Ask any voter the `question`, and return its answer or the error."""
+    try:
+        async with asyncio.timeout(timeout):
+            _, answer = await ask_any_voter(cluster, lambda voter: question(voter, timeout=timeout))
+            return answer
+    except TimeoutError:
+        return EtcdError(f"no answer within {timeout:g} s")
+    except EtcdError as error:
+        return error
+
+
+async def _read_error_when_done(read: Awaitable[object]) -> EtcdError | None:
+    return read_error_of(await read)
 
 
 def read_error_of(answer: object) -> EtcdError | None:
-    """Return the error of a linearizable read. A refusal for lack of rights is an answer."""
+    """Return the error of a linearizable read. A refusal for lack of rights is none: it proves a majority."""
     return answer if isinstance(answer, EtcdError) and not isinstance(answer, REFUSALS) else None
 
 
@@ -228,8 +235,8 @@ def summarize(
     compaction_times = [
         each.last_compaction_unix_time for each in observation.metrics.values() if each
     ]
-    seconds = max((each for each in compaction_times if each), default=None)
-    compacted_at = datetime.fromtimestamp(seconds, UTC) if seconds else None
+    latest_unix_time = max((each for each in compaction_times if each), default=None)
+    compacted_at = datetime.fromtimestamp(latest_unix_time, UTC) if latest_unix_time else None
     holder = None
     if lock is not None and not isinstance(lock, EtcdError):
         value = lock.value
@@ -237,7 +244,7 @@ def summarize(
     return ClusterSummary(
         cluster_id=survey.cluster_id,
         members=tuple(
-            _member(member, survey, endpoints.get(member.id))
+            _member_report(member, survey, endpoints.get(member.id))
             for member in sorted(observation.members, key=lambda member: member.name)
         ),
         alarms=tuple(sorted({each.alarm for each in alarms if each.member is None})),
@@ -246,75 +253,93 @@ def summarize(
         read_error=str(survey.read_error) if survey.read_error else None,
         history=None if isinstance(history, EtcdError) else history,
         compacted_at=compacted_at,
-        compaction=_compaction(history, compacted_at),
+        compaction=_describe_compaction(history, compacted_at),
         armed_alarms=alarms,
         checks=run_checks(survey),
     )
 
 
-def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberReport:
-    """Return one member's report, from its status, its metrics and the leader's status."""
+def _member_report(member: Member, survey: Survey, endpoint: str | None) -> MemberReport:
+    """Return one member's report. If it gave no status, the report has an error instead of figures."""
     observation = survey.observation
     status = observation.status(member.id)
-    answer = observation.statuses.get(member.id)
-    # A member that is cut off names no leader, and its lag is the one that matters.
-    # So take the leader on which the voters that have answered (`voter_statuses`) agree.
-    leader_ids = {voter_status.leader for _, voter_status in observation.voter_statuses()} - {0}
-    leader_status = observation.status(leader_ids.pop()) if len(leader_ids) == 1 else None
+    status_or_error = observation.statuses.get(member.id)
     name = observation.name(member.id)
     metrics = observation.metrics.get(member.id)
-    inflight = metrics.defrag_inflight if metrics else None
-    quotas = {
-        "status": status and status.db_size_quota,
-        "metrics": metrics and metrics.quota,
+    defrags_in_flight = metrics.defrag_inflight if metrics else None
+    quota_by_source = {
+        "status": status.db_size_quota if status else None,
+        "metrics": metrics.quota if metrics else None,
         "spec": survey.quota_bytes,
     }
-    role = None
-    error = None
-    figures: dict[str, Any] = {}
     if status is not None:
-        role = "leader" if status.leader == member.id else "follower"
-        figures = {
-            "version": status.version,
-            "db_size": status.db_size,
-            "db_size_in_use": status.db_size_in_use,
-            "reclaimable": (free := max(0, status.db_size - status.db_size_in_use)),
-            "reclaimable_percent": round(100 * free / (status.db_size or 1), 1),
-            "raft_index": status.raft_index,
-            "raft_applied_index": status.raft_applied_index,
-            "raft_term": status.raft_term,
-            "lag": max(0, leader_status.raft_index - status.raft_applied_index)
-            if leader_status
-            else None,
-        }
-    # It gives no status, but its metrics show a running defragmentation.
-    elif inflight:
+        error = None
+    elif defrags_in_flight:
         error = f"{name} does not answer because it is being defragmented ({endpoint})"
         error = append_backup_hint(error, metrics)
     else:
-        error = f"{name} gives no status: {answer}"
-    if member.is_learner or not member.started:
-        role = "learner" if member.is_learner else "unstarted"
-    return MemberReport(
+        error = f"{name} gives no status: {status_or_error}"
+    report = MemberReport(
         name=name,
         member_id=member.id,
         endpoint=endpoint,
-        role=role,
+        role=_role(member, status),
         peer_urls=tuple(member.peer_urls),
         quota=survey.quota(member.id),
         disk=survey.disks.get(member.id),
-        quota_source=next((source for source, quota in quotas.items() if quota), None),
-        unreachable=why_unreachable(answer) if isinstance(answer, EtcdError) else None,
+        quota_source=next((source for source, quota in quota_by_source.items() if quota), None),
+        unreachable=(
+            why_unreachable(status_or_error) if isinstance(status_or_error, EtcdError) else None
+        ),
         alarms=tuple(sorted(a.kind for a in observation.alarms if a.member_id == member.id)),
-        defragmenting=None if inflight is None else inflight > 0,
+        defragmenting=None if defrags_in_flight is None else defrags_in_flight > 0,
         error=error,
         sends_backup=bool(metrics and metrics.snapshot_streams),
         hides_backup=bool(metrics and metrics.undercounts_grpc_calls),
-        **figures,
+    )
+    return report if status is None else _with_figures(report, status, _leader_status(survey))
+
+
+def _role(member: Member, status: MemberStatus | None) -> str | None:
+    if member.is_learner:
+        return "learner"
+    if not member.started:
+        return "unstarted"
+    if status is None:
+        return None
+    return "leader" if status.leader == member.id else "follower"
+
+
+def _leader_status(survey: Survey) -> MemberStatus | None:
+    """Return the status of the leader, unless the voters name none or several.
+
+    Voters that name no leader are ignored, because those may be cut off, and then their lag matters most.
+    """
+    observation = survey.observation
+    leader_ids = {status.leader for _, status in observation.voter_statuses() if status.leader}
+    return observation.status(leader_ids.pop()) if len(leader_ids) == 1 else None
+
+
+def _with_figures(
+    report: MemberReport, status: MemberStatus, leader_status: MemberStatus | None
+) -> MemberReport:
+    """Return the report with the sizes and the raft state from the member's status."""
+    free_bytes = max(0, status.db_size - status.db_size_in_use)
+    return replace(
+        report,
+        version=status.version,
+        db_size=status.db_size,
+        db_size_in_use=status.db_size_in_use,
+        reclaimable=free_bytes,
+        reclaimable_percent=round(100 * free_bytes / (status.db_size or 1), 1),
+        raft_index=status.raft_index,
+        raft_applied_index=status.raft_applied_index,
+        raft_term=status.raft_term,
+        lag=max(0, leader_status.raft_index - status.raft_applied_index) if leader_status else None,
     )
 
 
-def _compaction(history: History | EtcdError, compacted_at: datetime | None) -> str:
+def _describe_compaction(history: History | EtcdError, compacted_at: datetime | None) -> str:
     """Say how far and when history was compacted, and what is unusual about that."""
     if isinstance(history, EtcdError):
         return f"How far history is compacted is not known: {history}"
@@ -324,10 +349,10 @@ def _compaction(history: History | EtcdError, compacted_at: datetime | None) -> 
         if compacted_at:
             ago = max(0.0, (datetime.now(UTC) - compacted_at).total_seconds())
             text += f", {rough_duration(ago)} ago"
-    return f"{text}; etcd is at revision {history.revision}. {_by_whom(history)}".strip()
+    return f"{text}; etcd is at revision {history.revision}. {_describe_election(history)}".strip()
 
 
-def _by_whom(history: History) -> str:
+def _describe_election(history: History) -> str:
     """Say how the compacted revision differs from that in compact_rev_key; "" if they agree.
 
     kube-apiservers elect their compactor by writing the revision into that key, and the winner then compacts.

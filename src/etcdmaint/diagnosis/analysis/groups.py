@@ -1,14 +1,11 @@
-"""Works out what a purge of a diagnosis's largest objects would select, and what it would free. Pure.
+"""Works out which objects `diagnose` should advise to purge, and how much that would free. Does no I/O.
 
-A *group* is an `ObjectGroup`: objects of one resource. Its `subgroup` is the *subgroup* that has most
-of its bytes, and shares an owner, a finished phase or a name prefix. Objects are *disposable* if deleting them
-is known to set nothing off. The examinations use this file to judge the groups, and `remedies/` to advise their
-deletion.
+If live objects fill etcd, no compaction helps, and some must be deleted. But a deletion can make a controller
+act, so objects count as disposable only if deleting them is known to set nothing off. A table has a rule for
+each kind whose objects can be disposable, such as Events and Jobs.
 
-`facts.largest_groups` are the largest groups. A `disposable_kind_of` describes a kind that can be disposable:
-it `creation_starts_work` if creating an object starts work, as with a Job, and its `disposable_dependents` are
-the resources that are deleted with it. In a subgroup, `finished_phases` are the words with which its objects
-have finished, and `owner_api_group` is the API group of their owners.
+The functions take an `ObjectGroup`, which is some objects of one resource. If most of its bytes share an owner,
+a finished phase or a name prefix, those objects are its `subgroup`, and a purge selects only them.
 """
 
 from __future__ import annotations
@@ -44,10 +41,7 @@ def namespace_of(group: ObjectGroup) -> str:
 
 
 def disposable_kind_of(group: ObjectGroup) -> DisposableKinds | None:
-    """Return the group's row in the table of kinds that can be disposable, or None.
-
-    Secrets have that row only if they are Helm's.
-    """
+    """Return the rule for the group's kind, or None if it is never disposable. Secrets must be Helm's."""
     if plural_of(group) == "secrets" and not group.are_helm_release_secrets:
         return None
     return RULE_BY_RESOURCE.get(resource_of(group))
@@ -56,66 +50,77 @@ def disposable_kind_of(group: ObjectGroup) -> DisposableKinds | None:
 def selection_of(group: ObjectGroup) -> Selection:
     """Return the conditions of a purge that select the group, or its subgroup, within its namespace."""
     selection = group.subgroup.selection if group.subgroup else Selection(writer=group.writer)
-    row = disposable_kind_of(group)
-    if row and row.creation_starts_work:
-        # Their controller wrote all runs last, so the writer would not narrow the selection.
+    rule = disposable_kind_of(group)
+    if rule and rule.creation_starts_work:
+        # The last writer of objects such as Jobs is their controller, so select them by their creator instead.
         return replace(
             selection, writer="", creator=group.purge_sample.creator if group.purge_sample else ""
         )
     return selection
 
 
-def may_be_deleted(facts: DiagnosisFacts, most: ObjectGroup) -> bool:
-    """Return whether the advice may be to delete the group `most`, so that it is worth a closer look.
+def may_be_deleted(facts: DiagnosisFacts, group: ObjectGroup) -> bool:
+    """Return whether the advice may be to delete the group, so that it is worth a closer look.
 
     That is so for the largest group, and for kinds that may be its Pods or its owners, such as Jobs.
     """
-    row = disposable_kind_of(most)
-    return most is facts.largest_groups[0] or bool(
-        row and (row.creation_starts_work or row.disposable_dependents)
+    rule = disposable_kind_of(group)
+    return group is facts.largest_groups[0] or bool(
+        rule and (rule.creation_starts_work or rule.disposable_dependents)
     )
 
 
-def sample_to_judge(most: ObjectGroup, picks: ValueSample) -> list[SampledObject]:
-    """Return the sampled objects of the group `most`, from which to estimate how much of it is disposable.
+def sample_to_judge(group: ObjectGroup, picks: ValueSample) -> list[SampledObject]:
+    """Return the sampled objects of the group, from which to estimate how much of it is disposable.
 
     The list is empty if no object of this kind can be. Raises KmsUnavailable.
     """
-    if disposable_kind_of(most) is None:
+    if disposable_kind_of(group) is None:
         return []
-    sample = picks.selected(most.resource, namespace_of(most), selection_of(most))
+    sample = picks.selected(group.resource, namespace_of(group), selection_of(group))
     # Leave out Helm's Secrets that cannot be read: the advice for Helm asks for the encryption key.
-    return [each for each in sample if each.deletion_metadata or not most.are_helm_release_secrets]
+    return [each for each in sample if each.deletion_metadata or not group.are_helm_release_secrets]
 
 
-def with_purge_sample(most: ObjectGroup, disposal: DisposableShare) -> ObjectGroup:
-    """Return the group `most` with `disposal`, the estimate of how much of it is disposable."""
-    row = disposable_kind_of(most)
+def with_purge_sample(group: ObjectGroup, disposable_share: DisposableShare) -> ObjectGroup:
+    """Return the group with the estimate of how much of it is disposable."""
+    rule = disposable_kind_of(group)
     # Unless this kind has harmless finalizers, a purge leaves every object that has a finalizer. So the
     # objects that it deletes have none.
-    if disposal.percent and row and not row.harmless_finalizers:
-        most = replace(most, may_have_finalizers=False)
-    return replace(most, purge_sample=disposal)
+    if disposable_share.percent and rule and not rule.harmless_finalizers:
+        group = replace(group, may_have_finalizers=False)
+    return replace(group, purge_sample=disposable_share)
 
 
 def groups_to_purge(facts: DiagnosisFacts, group: ObjectGroup) -> tuple[ObjectGroup, ...]:
     """Return the groups that are purged to get rid of this one, in their order.
 
-    Finished owners and their Pods are one cause, and the Pods go first.
+    Finished owners, such as Jobs, and their finished Pods are one cause, so both are purged, the Pods first.
     """
-    group = _owners_instead_of_parts(facts, group)
-    finished = {
+    group = _owners_instead_of_dependents(facts, group)
+    finished_by_plural = {
         plural_of(each): each
         for each in _largest_of_same_cluster(facts, group)
         if each.subgroup and each.subgroup.finished_phases
     }
-    pods = finished.get("pods")
-    owners = finished.get("jobs") if group == pods else group
-    if not (pods and pods.subgroup and owners and plural_of(owners) in finished):
+    pods = finished_by_plural.get("pods")
+    owners = finished_by_plural.get("jobs") if group == pods else group
+    if pods is None or owners is None:
         return (group,)
-    is_apart = len({namespace_of(pods), namespace_of(owners)} - {""}) > 1
-    are_theirs = pods.subgroup.owner_api_group == resource_of(owners)[0]
-    return (pods, owners) if are_theirs and not is_apart else (group,)
+    owners_have_finished = plural_of(owners) in finished_by_plural
+    return (pods, owners) if owners_have_finished and _may_own(owners, pods) else (group,)
+
+
+def _may_own(owners: ObjectGroup, pods: ObjectGroup) -> bool:
+    """Return whether the Pods name an owner in the API group of `owners`, and no namespace sets them apart."""
+    api_group, _ = resource_of(owners)
+    known_namespaces = {namespace_of(pods), namespace_of(owners)} - {""}
+    return _owner_api_group(pods) == api_group and len(known_namespaces) <= 1
+
+
+def _owner_api_group(group: ObjectGroup) -> str | None:
+    """Return the API group in the objects' ownerReferences; None without a subgroup."""
+    return group.subgroup.owner_api_group if group.subgroup else None
 
 
 def _largest_of_same_cluster(facts: DiagnosisFacts, group: ObjectGroup) -> list[ObjectGroup]:
@@ -124,32 +129,37 @@ def _largest_of_same_cluster(facts: DiagnosisFacts, group: ObjectGroup) -> list[
     return [each for each in facts.largest_groups if each.resource.rpartition("/")[0] == prefix]
 
 
-def _owners_instead_of_parts(facts: DiagnosisFacts, group: ObjectGroup) -> ObjectGroup:
+def _owners_instead_of_dependents(facts: DiagnosisFacts, group: ObjectGroup) -> ObjectGroup:
     """Return the group's owners, with its bytes added, if deleting those removes it too; else the group.
 
-    Parts, such as cert-manager's Orders, go with their owners if those are disposable.
+    For example, the garbage collector deletes cert-manager's Orders once their disposable owners are purged.
     """
-    owner_group = group.subgroup.owner_api_group if group.subgroup else ""
-    for owners in _largest_of_same_cluster(facts, group) if owner_group else ():
-        row = disposable_kind_of(owners)
-        has_them = (
-            row and row.group == owner_group and resource_of(group) in row.disposable_dependents
-        )
-        is_together = namespace_of(owners) in ("", namespace_of(group))
+    if not _owner_api_group(group):
+        return group
+    for owners in _largest_of_same_cluster(facts, group):
         if (
-            has_them
-            and is_together
-            and disposable_percent(owners)
-            and _collector_follows(facts, owners)
+            _is_dependent_of(group, owners)
+            and disposable_percent(owners) > 0
+            and _dependents_will_be_collected(facts, owners)
         ):
             return replace(owners, bytes=(owners.bytes or 0) + (group_bytes(group) or 0))
     return group
 
 
-def _collector_follows(facts: DiagnosisFacts, owners: ObjectGroup) -> bool:
-    """Return whether Kubernetes' garbage collector will get to delete the parts of these owners.
+def _is_dependent_of(group: ObjectGroup, owners: ObjectGroup) -> bool:
+    """Return whether the group belongs to `owners`, and their rule allows it to be deleted with them."""
+    rule = disposable_kind_of(owners)
+    if rule is None or rule.group != _owner_api_group(group):
+        return False
+    covers_namespace = namespace_of(owners) in ("", namespace_of(group))
+    return covers_namespace and resource_of(group) in rule.disposable_dependents
 
-    It needs an API server. It does not run under NOSPACE, so the owners alone must free enough for the rescue.
+
+def _dependents_will_be_collected(facts: DiagnosisFacts, owners: ObjectGroup) -> bool:
+    """Return whether Kubernetes' garbage collector will get to delete the dependents of these owners.
+
+    The collector needs an API server, and does not run under NOSPACE. So under that alarm, purging the owners
+    alone must bring the live data below the share of the quota at which etcdmaint disarms it.
     """
     if AlarmKind.NOSPACE not in facts.alarms:
         return not facts.api_servers_down
@@ -160,13 +170,14 @@ def _collector_follows(facts: DiagnosisFacts, owners: ObjectGroup) -> bool:
 
 def group_bytes(group: ObjectGroup) -> int | None:
     """Return the bytes of the objects that `selection_of` selects; None if that is not known."""
-    return group.bytes and group.bytes * (group.subgroup.percent if group.subgroup else 100) // 100
+    percent = group.subgroup.percent if group.subgroup else 100
+    return None if group.bytes is None else group.bytes * percent // 100
 
 
 def disposable_bytes(group: ObjectGroup) -> int | None:
     """Return the bytes that a purge with --disposable is expected to free; None if that is not known."""
     size = group_bytes(group)
-    return size and size * disposable_percent(group) // 100
+    return None if size is None else size * disposable_percent(group) // 100
 
 
 def disposable_percent(group: ObjectGroup) -> int:

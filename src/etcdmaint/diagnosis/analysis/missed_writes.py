@@ -1,7 +1,9 @@
-"""Compares the writes that a watch has seen with what etcd has measured meanwhile. Pure.
+"""Keeps `diagnose` from blaming the wrong writers if its watch has missed the real one. Does no I/O.
 
-On a busy etcd, the watch rests and skips revisions. On a starved machine, it falls behind. A client that
-writes in batches can then be missed altogether, and the writers that were seen must not get its blame.
+`diagnose` finds out who writes by watching etcd for some seconds. On a busy etcd it pauses the watch and skips
+revisions, and on a starved machine it falls behind. A client that writes in batches can then be missed
+altogether. So the watched writes are compared with etcd's own figures, and if they explain little of those,
+their writers are not named as the cause.
 """
 
 from __future__ import annotations
@@ -15,8 +17,10 @@ from etcdmaint.diagnosis.model.growth import NOISE_BYTES
 from etcdmaint.diagnosis.model.pace import file_bytes_of
 from etcdmaint.storage.writes.activity import WriteActivity
 
-# A commit copies the last pages of the file, so a few large writes can grow the size in use severalfold.
-_MAX_GROWTH_BY_COPIES = 10
+# By what factor etcd's figures may exceed the watched writes. These are choices, and not measurements.
+_TOLERATED_FACTOR = 2
+# A commit copies the last pages of the file, so a few large writes can grow dbSizeInUse by far more.
+_TOLERATED_FACTOR_WITH_PAGE_COPIES = 10
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,51 +28,57 @@ class MeasuredWrites:
     """The bytes that the watched member reports to have taken, in so many `seconds` around the watch."""
 
     seconds: float
-    put: int | None
+    put_bytes: int | None
     """The keys and values of all puts. None if /metrics does not tell."""
-    in_use: int
-    """The growth of the size in use. It includes what no watch shows, such as leases."""
+    in_use_growth_bytes: int
+    """The growth of dbSizeInUse. It includes what no watch shows, such as leases."""
 
 
 def without_minor_writers(
     facts: DiagnosisFacts, watch: WriteActivity, measured: MeasuredWrites
 ) -> DiagnosisFacts:
-    """Return the facts without the writers in `most_written_groups`, if they explain little of what
-    was measured.
-    """
-    rate = _unexplained_rate(facts, watch, measured) if facts.most_written_groups else 0.0
+    """Return the facts with the measured rate instead of the top writers, if those explain little of it."""
+    if not facts.most_written_groups:
+        return facts
+    rate = _unexplained_rate(facts, watch, measured)
     if not rate:
         return facts
-    pace = facts.growth_rates and replace(facts.growth_rates, is_unexplained=True)
+    growth_rates = replace(facts.growth_rates, is_unexplained=True) if facts.growth_rates else None
     return replace(
-        facts, most_written_groups=(), unexplained_bytes_per_second=rate, growth_rates=pace
+        facts, most_written_groups=(), unexplained_bytes_per_second=rate, growth_rates=growth_rates
     )
 
 
 def _unexplained_rate(
     facts: DiagnosisFacts, watch: WriteActivity, measured: MeasuredWrites
 ) -> float:
-    """Return the measured bytes a second if the watch explains little of them, else 0.
-
-    The watch must explain half of the bytes that etcd counts as put, and a tenth of the growth of the size in
-    use. These shares are choices, and not measurements.
-    """
-    watched = facts.bytes_per_second * measured.seconds
-    if measured.put is not None and measured.put > max(2 * watched, NOISE_BYTES):
-        return measured.put / measured.seconds
-    # A snapshot or a compaction grows the size in use far beyond what is written.
+    """Return the bytes a second that etcd has measured, if the watch explains little of them; else 0."""
+    # The keys and values that should have been put, if the watched write rate held for the whole measurement.
+    expected_put_bytes = facts.bytes_per_second * measured.seconds
+    max_put_bytes = max(_TOLERATED_FACTOR * expected_put_bytes, NOISE_BYTES)
+    if measured.put_bytes is not None and measured.put_bytes > max_put_bytes:
+        return measured.put_bytes / measured.seconds
+    # A snapshot or a compaction grows dbSizeInUse far beyond what is written, so its growth proves nothing.
     if members_with_snapshot(facts) or facts.compacting:
         return 0.0
-    seen_bytes = sum(each.bytes for each in watch.groups.values())
-    in_file = watched * file_bytes_of(watch) / max(seen_bytes, 1)
-    # Without the count of puts, only the size in use can show what the skipped revisions held.
-    is_only_measure = measured.put is None and watch.share_seen < 1
-    explainable_bytes = in_file * (2 if is_only_measure else _MAX_GROWTH_BY_COPIES)
-    return (
-        measured.in_use / measured.seconds
-        if measured.in_use > explainable_bytes + NOISE_BYTES
-        else 0.0
-    )
+    if measured.in_use_growth_bytes > _max_explained_growth(expected_put_bytes, watch, measured):
+        return measured.in_use_growth_bytes / measured.seconds
+    return 0.0
+
+
+def _max_explained_growth(
+    expected_put_bytes: float, watch: WriteActivity, measured: MeasuredWrites
+) -> float:
+    """Return the most bytes by which puts like the watched ones can have grown dbSizeInUse."""
+    # A write takes more bytes in the file than its key and value have. Scale by the watched writes' ratio.
+    watched_put_bytes = sum(group.bytes for group in watch.groups.values())
+    expected_growth = expected_put_bytes * file_bytes_of(watch) / max(watched_put_bytes, 1)
+    factor = _TOLERATED_FACTOR_WITH_PAGE_COPIES
+    skipped_revisions = watch.share_seen < 1
+    if skipped_revisions and measured.put_bytes is None:
+        # Only this comparison can reveal a writer in the skipped revisions, so it has to be strict.
+        factor = _TOLERATED_FACTOR
+    return expected_growth * factor + NOISE_BYTES
 
 
 def what_was_missed(facts: DiagnosisFacts, watch: WriteActivity) -> list[str]:

@@ -1,12 +1,8 @@
-"""Builds the finding that a snapshot pins a member's pages, as a slow backup does (etcd-io/etcd#18509). Pure.
+"""Reports that a slow backup is filling a member (etcd-io/etcd#18509). Does no I/O.
 
-No page is used again while a snapshot is read. So every write takes new pages, a compaction takes more, and a
-defragmentation blocks the member until the snapshot ends. `planning/space.py` reports that, and the modules
-that advise a compaction ask `members_with_snapshot` first.
-
-`facts.growth_of` gives the bytes that a member's `file` and its pages `in_use` have gained during the
-diagnosis, and the seconds until it is full at that rate.
-Its `is_sending_snapshot` is None if /metrics cannot show one.
+While a snapshot is read from a member, that member cannot reuse freed pages. So every write takes new pages, a
+compaction takes more, and a defragmentation blocks the member until the snapshot ends. This file finds such
+members, by their metrics or by comparing them with the others, and advises to end the backup first.
 """
 
 from __future__ import annotations
@@ -23,17 +19,25 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import SETTLED_LAG_ENTRIES
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 
+# etcd counts freed pages as in use until a later commit, so members with the same data differ somewhat anyway.
+# Another member counts as leaner only below this share of a member's dbSizeInUse.
+_LEANER_BELOW_SHARE = 0.75
+# If the metrics show a snapshot, that explains the difference, so a smaller one counts.
+_LEANER_BELOW_SHARE_WITH_SNAPSHOT = 0.95
+# All members apply the same writes, so a file that outgrows another by this factor suggests a snapshot.
+_SUSPICIOUS_GROWTH_FACTOR = 2
+# A member that will be full this soon is at risk. This is ten minutes, the most history that Kubernetes keeps.
+_URGENT_SECONDS = USUAL_HISTORY_SECONDS
+
 
 def leanest_member(facts: DiagnosisFacts, member: MemberReport) -> MemberReport | None:
-    """Return the member that stores the same data in the fewest pages, if that is markedly less than `member`.
-
-    etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read. So the other
-    member must need under 75 %. If a snapshot is known to be read from `member`, under 95 % suffices.
-    """
+    """Return the member that stores the same data in the fewest pages, if markedly fewer than `member`."""
     # Members whose data differ cannot be compared. Nor can one that lags behind the leader (below).
     if facts.differences or AlarmKind.CORRUPT in facts.alarms:
         return None
-    share = 0.95 if facts.growth_of(member).is_sending_snapshot else 0.75
+    share = _LEANER_BELOW_SHARE
+    if facts.growth_of(member).is_sending_snapshot:
+        share = _LEANER_BELOW_SHARE_WITH_SNAPSHOT
     leaner_members = (
         each
         for each in facts.members_with_sizes
@@ -46,38 +50,50 @@ def leanest_member(facts: DiagnosisFacts, member: MemberReport) -> MemberReport 
 
 def members_with_snapshot(facts: DiagnosisFacts) -> list[MemberReport]:
     """Return the members from which a snapshot is read, or which grow like that if /metrics cannot show it."""
+    return [member for member in facts.members_with_sizes if _has_snapshot(facts, member)]
 
-    def has_snapshot(member: MemberReport) -> bool:
-        growth = facts.growth_of(member)
-        if growth.is_sending_snapshot is None and (leaner := leanest_member(facts, member)):
-            other = facts.growth_of(leaner)
-            return growth.file > 2 * other.file and growth.in_use > other.in_use + NOISE_BYTES
-        return bool(growth.is_sending_snapshot)
 
-    return list(filter(has_snapshot, facts.members_with_sizes))
+def _has_snapshot(facts: DiagnosisFacts, member: MemberReport) -> bool:
+    growth = facts.growth_of(member)
+    if growth.is_sending_snapshot is not None:
+        return growth.is_sending_snapshot
+    # The metrics do not tell, so compare the bytes that it has gained during the diagnosis with another's.
+    leaner = leanest_member(facts, member)
+    if leaner is None:
+        return False
+    normal_growth = facts.growth_of(leaner)
+    file_grows_faster = growth.file > _SUSPICIOUS_GROWTH_FACTOR * normal_growth.file
+    in_use_grows_faster = growth.in_use > normal_growth.in_use + NOISE_BYTES
+    return file_grows_faster and in_use_grows_faster
 
 
 def snapshot_findings(facts: DiagnosisFacts, *, excluded: MemberReport | None) -> Iterator[Finding]:
-    """Report each snapshot that would fill its member within an hour, or harms one that is nearly full."""
+    """Report each snapshot that would fill its member within an hour, or harms one that is nearly full.
+
+    `excluded` is a member whose snapshot the caller reports itself.
+    """
     for member in members_with_snapshot(facts):
-        full_in = facts.growth_of(member).seconds_until_full
+        if member is excluded:
+            continue
+        growth = facts.growth_of(member)
         # While free pages take the writes, a large file is no reason to stop a backup.
-        harms = facts.growth_of(member).file or AlarmKind.NOSPACE in facts.alarms
-        urgent = (member.usage > NEARLY_FULL_SHARE and harms) or full_in < USUAL_HISTORY_SECONDS
-        if member is not excluded and (urgent or full_in < HOUR):
+        lacks_free_pages = growth.file > 0 or AlarmKind.NOSPACE in facts.alarms
+        is_harmed_now = member.usage > NEARLY_FULL_SHARE and lacks_free_pages
+        is_urgent = is_harmed_now or growth.seconds_until_full < _URGENT_SECONDS
+        if is_urgent or growth.seconds_until_full < HOUR:
             summary = (
                 f"{describe_snapshot(facts, member)}. It has {member.size_of_quota}."
                 f"{describe_growth(facts, member)}"
             )
             yield Finding(
-                FindingLevel.AT_RISK if urgent else FindingLevel.BUSY,
+                FindingLevel.AT_RISK if is_urgent else FindingLevel.BUSY,
                 summary,
                 steps=steps_to_end_snapshot(facts, member),
             )
 
 
 def describe_snapshot(facts: DiagnosisFacts, member: MemberReport) -> str:
-    """Name the snapshot, as surely as it is known."""
+    """Say that a snapshot is read from the member, or that its growth only suggests one."""
     if facts.growth_of(member).is_sending_snapshot:
         return f"a snapshot is being read from {member.name}, which frees no page until that ends"
     return (
@@ -87,7 +103,7 @@ def describe_snapshot(facts: DiagnosisFacts, member: MemberReport) -> str:
 
 
 def describe_growth(facts: DiagnosisFacts, member: MemberReport) -> str:
-    """Return a blank and sentences on how the member has grown, and where that leads; "" if it has not."""
+    """Return sentences to append on how the member has grown, and where that leads; "" if it has not."""
     growth = facts.growth_of(member)
     if AlarmKind.NOSPACE in facts.alarms or not (growth.file or growth.in_use):
         return ""
@@ -98,8 +114,8 @@ def describe_growth(facts: DiagnosisFacts, member: MemberReport) -> str:
 
 def steps_to_end_snapshot(facts: DiagnosisFacts, member: MemberReport) -> tuple[AdviceStep, ...]:
     """Return the step that ends the snapshot. Unless NOSPACE is armed, another `diagnose` follows it."""
-    full = AlarmKind.NOSPACE in facts.alarms
-    when = "at once" if full or member.defragmenting else "in time"
+    nospace_armed = AlarmKind.NOSPACE in facts.alarms
+    when = "at once" if nospace_armed or member.defragmenting else "in time"
     stop = AdviceStep(
         f"Unless it ends {when}, stop the backup that reads from {member.name}, "
         "and repeat it later to a local disk. On that host, `ss -tn` shows the connections. If another member "
@@ -112,4 +128,4 @@ def steps_to_end_snapshot(facts: DiagnosisFacts, member: MemberReport) -> tuple[
         role=StepPurpose.FOLLOW_UP,
         effect=StepEffect.MEASURES,
     )
-    return (stop,) if full else (stop, again)
+    return (stop,) if nospace_armed else (stop, again)

@@ -1,18 +1,13 @@
-"""Works out how full a member is, with what, and for how long it has room. Pure.
+"""Works out what fills a member's database file, and how long it has room. Does no I/O.
 
-`planning/space.py` builds a `SpaceAnalysis` of the fullest member. The summary, the cause and the steps of the
-finding on space all read its answers, so they cannot disagree.
+At its quota, etcd arms NOSPACE and refuses writes. The cure depends on what fills the file: old revisions
+(history) need a compaction, free pages a defragmentation, and current values (live data) must be deleted.
+`SpaceAnalysis` makes these judgements in one place, so that the summary, the cause and the advice that
+`diagnose` prints cannot disagree. Its sections answer four questions, each building on those before: how full
+the member is, what is in the file, what is to blame, and how urgent the present writes are.
 
-The file is divided into *parts*: live data, old revisions (*history*), free pages, leases, and so on. Three
-shares of the quota matter. Above 80 % a file is *nearly full*, a remedy aims at 70 % (`TARGET_USAGE`), and
-NOSPACE is disarmed only below 90 % (`HEADROOM_LIMIT`). A *rescue* compacts, defragments, and disarms that
-alarm.
-
-A size that comes from a sample is a range: `least`, `likely` and `most`. `facts.largest_groups` are the largest
-*groups* of objects, and `facts.most_written_groups` those that write the most now. `facts.non_key_bytes` has
-the bytes of leases, users and roles. `facts.growth_rates` has the growth rates: its
-`seconds_until_full(seconds)` is the time until etcd is full if that much history is kept, and `retention` is
-the range of what is kept now.
+Three shares of the quota recur. Above 80 % a file is nearly full, and the advice aims at 70 %. A rescue, which
+compacts and defragments under NOSPACE, disarms the alarm only below 90 %.
 """
 
 from __future__ import annotations
@@ -46,20 +41,34 @@ SURPLUS = "surplus pages"
 RECLAIMABLE = (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED)
 """The parts that a compaction and a defragmentation are expected to give back."""
 
+# The contents of a file count as known if at most this share of it may be live data that was not counted.
+_MAX_UNCOUNTED_SHARE_OF_FILE = Fraction(1, 4)
+_MUCH_HISTORY_SHARE_OF_FILE = Fraction(1, 4)
+_FULL_OF_LIVE_DATA_SHARE_OF_FILE = Fraction(19, 20)
+# A cure suffices if it frees this share of the bytes by which the file exceeds the target of 70 %.
+_ENOUGH_SHARE_OF_EXCESS = Fraction(2, 3)
+# History and free pages of over this share of the quota take the blame from live data that fits.
+_BLAMED_RECLAIMABLE_SHARE = Fraction(1, 5)
+# With no more history than this share of the quota, a rescue leaves etcd about as full as it is.
+_NEGLIGIBLE_HISTORY_SHARE = Fraction(1, 20)
+# History is what fills etcd if etcd would last this many times as long without it.
+_MUCH_LONGER_FACTOR = 1.5
+# An etcd that uses less than this share of its size limit is nearly empty.
+_NEARLY_EMPTY_SHARE = Fraction(1, 10)
+
 
 def split_file_into_parts(facts: DiagnosisFacts, member: MemberReport) -> dict[str, int]:
     """Divide a member's file into parts that add up to its size. No part gets more than was measured."""
     in_use = member.db_size_in_use or 0
-    old = (
-        sum(each.bytes or 0 for each in facts.most_history_groups)
-        if facts.history_bytes is None
-        else facts.history_bytes
-    )
+    old = facts.history_bytes
+    if old is None:
+        old = sum(each.bytes or 0 for each in facts.most_history_groups)
     # A running etcd reports only the number of its leases, whose pages are between half full and full. So half
     # of their estimate is certain. The other half counts only if no other part explains those bytes.
     certain = {
         name: size if facts.file else size // 2 for name, size in facts.non_key_bytes.items()
     }
+    # `divide` serves the parts in this order, and calls the rest UNEXPLAINED.
     parts = divide(
         in_use, {LIVE: facts.live_bytes or 0, **certain, OLD: old, SLACK: facts.page_slack_bytes}
     )
@@ -73,10 +82,7 @@ def split_file_into_parts(facts: DiagnosisFacts, member: MemberReport) -> dict[s
 
 
 def reported_flood(facts: DiagnosisFacts) -> ObjectGroup | None:
-    """Return the source of the flood that the operator reports, with what its stored objects share.
-
-    A *flood* is a stream of new objects that fills etcd.
-    """
+    """Return the source of a flood of new objects that the operator reports, with what those objects share."""
     if (flood := facts.flood) is None:
         return None
     stored = next(
@@ -105,6 +111,8 @@ class SpaceAnalysis:
     facts: DiagnosisFacts
     member: MemberReport
 
+    # How full the member is, and which quota applies.
+
     @property
     def nospace_armed(self) -> bool:
         """Whether the alarm NOSPACE is armed."""
@@ -122,7 +130,7 @@ class SpaceAnalysis:
 
     @property
     def is_left_to_protection(self) -> bool:
-        """Whether quota protection is on or has run here, and still has the room to compact early."""
+        """Whether etcdmaint's service that compacts early is on or has run here, and still has room."""
         is_limited_by_volume = bool(volume.limiting_volumes(self.facts))
         return self.facts.has_quota_protection is not False and not (
             self.is_nearly_full or is_limited_by_volume
@@ -139,7 +147,7 @@ class SpaceAnalysis:
     def quota(self) -> float:
         """The quota that the data has to fit in: 0 if it is not known, and infinite for none.
 
-        That is the other members' quota if this member's is unknown, or if `has_smaller_quota`.
+        This is the member's own, unless that is unknown or `has_smaller_quota`. Then it is the other members'.
         """
         member_quota = comparable_quota(self.member.quota)
         shared = comparable_quota(shared_quota(db_sizes_and_quotas(self.facts)))
@@ -159,6 +167,8 @@ class SpaceAnalysis:
         is_smaller = 0 < comparable_quota(self.member.quota) < comparable_quota(shared_quota(files))
         return is_limit and is_smaller and all_fit_shared_quota(files)
 
+    # What is in the file, and how much of it a compaction and a defragmentation give back.
+
     @cached_property
     def bytes_by_part(self) -> dict[str, int]:
         """The bytes of each part of the file, by the part's name."""
@@ -166,7 +176,7 @@ class SpaceAnalysis:
 
     @cached_property
     def live_bytes_range(self) -> ByteRange:
-        """The range of bytes that live data takes after a defragmentation, at most the size in use."""
+        """The least, likely and most bytes of live data after a defragmentation. They differ for a sample."""
         live = self.facts.live_bytes or 0
         sizes = self.facts.live_bytes_range or (live, live, live)
         return ByteRange(*sizes).capped_at(self.member.db_size_in_use or 0)
@@ -178,32 +188,31 @@ class SpaceAnalysis:
 
     @property
     def contents_are_known(self) -> bool:
-        """Whether the contents are known: uncounted live data can be at most a quarter of the file."""
-        unread = min(
+        """Whether live data was counted, and little of it can have been missed."""
+        max_uncounted_bytes = min(
             self.bytes_by_part[UNEXPLAINED],
             self.live_bytes_range.most - self.live_bytes_range.likely,
         )
-        return self.facts.live_bytes is not None and 4 * unread <= self.db_size
+        missed_little = max_uncounted_bytes <= _MAX_UNCOUNTED_SHARE_OF_FILE * self.db_size
+        return self.facts.live_bytes is not None and missed_little
 
     @property
     def unreclaimable_bytes(self) -> int:
         """The bytes that a compaction and a defragmentation leave. What was not counted may all be live."""
         if not self.contents_are_known:
             return self.db_size - self.bytes_by_part[FREE] - self.bytes_by_part.get(SURPLUS, 0)
-        return (
-            self.bytes_by_part[LIVE] + self.non_key_bytes // 2
-        )  # The pages of leases may be half empty.
+        # The pages of leases may be half empty, and a defragmentation packs them.
+        return self.bytes_by_part[LIVE] + self.non_key_bytes // 2
 
     def is_enough_to_free(self, gain: int) -> bool:
-        """Return whether freeing `gain` bytes ends the finding, and goes two thirds of the way to 70 %.
+        """Return whether `gain` fewer bytes are no longer nearly full, and two thirds of the way to 70 %.
 
         A file of 910 MB in a quota of 1,000 MB is 210 MB above the target, so 140 MB are enough.
         """
         quota = comparable_quota(self.member.quota) or math.inf
-        return (
-            self.db_size - gain <= NEARLY_FULL_SHARE * quota
-            and 1.5 * gain >= self.db_size - TARGET_USAGE * quota
-        )
+        stays_nearly_full = self.db_size - gain > NEARLY_FULL_SHARE * quota
+        excess_bytes = self.db_size - TARGET_USAGE * quota
+        return not stays_nearly_full and gain / _ENOUGH_SHARE_OF_EXCESS >= excess_bytes
 
     @property
     def reclaiming_suffices(self) -> bool:
@@ -227,17 +236,15 @@ class SpaceAnalysis:
 
     @property
     def has_uncounted_history(self) -> bool:
-        """Whether what is not explained is probably history, because nothing was ever dropped.
+        """Whether the unexplained bytes are probably history, because etcd was never compacted.
 
-        Deleted keys are estimated from the latest revisions, and earlier ones may have been far larger.
+        The history of deleted keys is estimated from the latest revisions, and earlier ones may have been far
+        larger. But no revision is larger than a request, so there must be enough revisions for those bytes.
         """
         facts = self.facts
-        # `revisions_if_never_compacted` is the number of revisions then. Even at the largest size of a
-        # request, too few could not explain these bytes.
-        are_enough_revisions = (
-            facts.revisions_if_never_compacted * REQUEST_LIMIT_BYTES
-            > self.bytes_by_part[UNEXPLAINED]
-        )
+        # This is 0 for an etcd that has been compacted.
+        max_history_bytes = facts.revisions_if_never_compacted * REQUEST_LIMIT_BYTES
+        are_enough_revisions = max_history_bytes > self.bytes_by_part[UNEXPLAINED]
         may_have_history = bool(facts.history_bytes) or facts.history_omits_deleted_keys
         return (
             self.contents_are_known and may_have_history and are_enough_revisions and not facts.file
@@ -250,62 +257,70 @@ class SpaceAnalysis:
             self.bytes_by_part[UNEXPLAINED] if self.has_uncounted_history else 0
         )
 
+    # What is to blame.
+
     @cached_property
     def blamed_part(self) -> str:
-        """The part that is the cause: the largest, unless that is live data for which etcd has room."""
-        largest_part = max(self.bytes_by_part, key=self.bytes_by_part.__getitem__)
-        # Live data that grows would take the free pages.
-        reclaimable = (OLD, FREE) if self.nospace_armed or self.seconds_left == math.inf else (OLD,)
-        fits = (
-            0
-            < self.live_bytes_range.most
-            <= NEARLY_FULL_SHARE * self.effective_quota_bytes
-            < math.inf
-            and not self.excess_live_group
-        )
-        # Live data that fits is not the cause if what can be given back takes over a fifth of the quota.
-        if (
-            largest_part == LIVE
-            and fits
-            and 5 * sum(self.bytes_by_part[name] for name in reclaimable)
-            > self.effective_quota_bytes
-        ):
-            return max(reclaimable, key=self.bytes_by_part.__getitem__)
-        return largest_part
+        """The name of the part that is reported as the cause, which is usually the largest.
+
+        Live data is spared if it fits and much else can be given back. With 55 % of the quota in live data and
+        30 % in history, history is blamed, because nothing needs to be deleted.
+        """
+        parts = self.bytes_by_part
+        largest_part = max(parts, key=lambda name: parts[name])
+        if largest_part != LIVE or not self._live_data_fits:
+            return largest_part
+        # While etcd is filling up, new data would take the free pages, so they do not count.
+        is_filling_up = not self.nospace_armed and self.seconds_left != math.inf
+        reclaimable = (OLD,) if is_filling_up else (OLD, FREE)
+        reclaimable_bytes = sum(parts[name] for name in reclaimable)
+        if reclaimable_bytes / _BLAMED_RECLAIMABLE_SHARE > self.effective_quota_bytes:
+            return max(reclaimable, key=lambda name: parts[name])
+        return LIVE
+
+    @property
+    def _live_data_fits(self) -> bool:
+        """Whether there is a quota, and live data alone would certainly not make the file nearly full."""
+        nearly_full_bytes = NEARLY_FULL_SHARE * self.effective_quota_bytes
+        if nearly_full_bytes == math.inf:
+            return False
+        return 0 < self.live_bytes_range.most <= nearly_full_bytes and not self.excess_live_group
 
     @cached_property
     def excess_live_group(self) -> ObjectGroup | None:
         """The largest group of objects, if there is certainly too much live data; else None."""
+        if self._has_too_much_live_data and self.facts.largest_groups:
+            return self.facts.largest_groups[0]
+        return None
+
+    @property
+    def _has_too_much_live_data(self) -> bool:
+        """Whether even the lowest estimate of live data is more than etcd should hold."""
+        live_bytes = self.live_bytes_range.least
         if self.nospace_armed:
-            # A rescue that finds no history to drop leaves etcd as full as it is.
-            # It helps if history takes a twentieth of the quota, or if quota protection is on hold
-            # (`protection_is_on_hold`):
-            # that leaves NOSPACE armed because of the raft log. Live data may then take 90 % of the quota,
-            # and otherwise 80 %.
-            rescue_helps = self.facts.protection_is_on_hold or 20 * self.history_bytes > self.quota
-            too_much = self.live_data_exceeds(
-                self.live_bytes_range.least, HEADROOM_LIMIT if rescue_helps else NEARLY_FULL_SHARE
-            )
-        else:
-            lacks_room = self._largest_grows or not self.reclaiming_suffices
-            too_much = (
-                self.is_nearly_full
-                and lacks_room
-                and self.live_data_exceeds(self.live_bytes_range.least, TARGET_USAGE)
-            )
-        return self.facts.largest_groups[0] if too_much and self.facts.largest_groups else None
+            # If a rescue has history to drop, live data only has to let it disarm the alarm. The same holds
+            # if etcdmaint keeps the alarm armed on purpose, because the members lack room for more raft log.
+            # Otherwise etcd stays as full as it is, so live data must not make it nearly full.
+            has_history = self.history_bytes / _NEGLIGIBLE_HISTORY_SHARE > self.quota
+            if has_history or self.facts.protection_is_on_hold:
+                return self.live_data_exceeds(live_bytes, HEADROOM_LIMIT)
+            return self.live_data_exceeds(live_bytes, NEARLY_FULL_SHARE)
+        # etcd still takes writes, so blame live data only if it grows, or if reclaiming space is not enough.
+        lacks_room = self._largest_grows or not self.reclaiming_suffices
+        return (
+            self.is_nearly_full and lacks_room and self.live_data_exceeds(live_bytes, TARGET_USAGE)
+        )
 
     @property
     def _largest_grows(self) -> bool:
         """Whether the largest group grows, by the operator's report or by keys that fill etcd in an hour."""
-        top_writer = (
-            self.facts.most_written_groups[:1] if self.seconds_left_by_new_keys < HOUR else ()
-        )
-        largest = self.facts.largest_groups[:1]
-        is_written = any(
-            each.resource == other.resource for each in largest for other in top_writer
-        )
-        return is_written or any(each in self.flooded_groups for each in largest)
+        if not self.facts.largest_groups:
+            return False
+        largest = self.facts.largest_groups[0]
+        most_written = self.facts.most_written_groups
+        is_most_written = bool(most_written) and most_written[0].resource == largest.resource
+        is_filling_etcd = is_most_written and self.seconds_left_by_new_keys < HOUR
+        return is_filling_etcd or largest in self.flooded_groups
 
     @property
     def flooded_groups(self) -> tuple[ObjectGroup, ...]:
@@ -321,37 +336,46 @@ class SpaceAnalysis:
     @property
     def is_full_of_live_data(self) -> bool:
         """Whether live data certainly fills the file to within a twentieth."""
-        return 20 * self.live_bytes_range.least > 19 * self.db_size
+        return self.live_bytes_range.least > _FULL_OF_LIVE_DATA_SHARE_OF_FILE * self.db_size
 
     def live_data_exceeds(self, live: int, share: Fraction = NEARLY_FULL_SHARE) -> bool:
-        """Whether so much `live_bytes_range` data takes more than a `share` of the quota, or packs a
-        nearly full file.
+        """Whether `live` bytes exceed a `share` of the quota, or a nearly full file holds little but live data.
+
+        `live` is the estimate from `live_bytes_range` that the caller wants to judge by.
         """
-        in_use = (self.member.db_size_in_use or 0) - (self.facts.history_bytes or 0)
-        return 0 < share * self.quota < live or (
-            self.is_full_of_live_data and 0 < NEARLY_FULL_SHARE * self.quota <= in_use
+        if self.quota <= 0:
+            return False
+        if live > share * self.quota:
+            return True
+        in_use_without_history = (self.member.db_size_in_use or 0) - (self.facts.history_bytes or 0)
+        return (
+            self.is_full_of_live_data and in_use_without_history >= NEARLY_FULL_SHARE * self.quota
         )
+
+    # How urgent the present writes are.
 
     @cached_property
     def seconds_left(self) -> float:
-        """The seconds until etcd is full; infinity if that is not expected.
+        """The seconds until etcd may be full; infinity if that is not expected.
 
-        This is `facts.seconds_until_full`, or the time at the longest possible retention if that is sooner and
-        below six hours. So it can be finite where the facts have no deadline.
+        etcd does not report how much history its compactor keeps. So this is the diagnosis's forecast, or the
+        time if the most history is kept, whichever is sooner. The latter counts only within six hours, because
+        a few seconds of watched writes prove nothing beyond that.
         """
-        pace = self.facts.growth_rates
-        possible = pace.seconds_until_full(pace.retention.most) if pace else math.inf
-        certain = (
-            math.inf if self.facts.seconds_until_full is None else self.facts.seconds_until_full
-        )
-        return min(certain, possible if possible < FORECAST_HORIZON_SECONDS else math.inf)
+        forecast = self.facts.seconds_until_full
+        if forecast is None:
+            forecast = math.inf
+        if rates := self.facts.growth_rates:
+            worst_case = rates.seconds_until_full(retention_seconds=rates.retention.most)
+            if worst_case < FORECAST_HORIZON_SECONDS:
+                return min(forecast, worst_case)
+        return forecast
 
     @property
     def seconds_left_by_new_keys(self) -> float:
         """The seconds until new keys alone fill etcd. No compaction helps against them."""
-        return (
-            self.facts.growth_rates.seconds_until_full(0) if self.facts.growth_rates else math.inf
-        )
+        rates = self.facts.growth_rates
+        return rates.seconds_until_full(retention_seconds=0) if rates else math.inf
 
     @cached_property
     def history_is_filling_etcd(self) -> bool:
@@ -364,22 +388,23 @@ class SpaceAnalysis:
             )
         return (
             self.facts.growth_rates.history_bytes_per_second > 0
-            and self.seconds_left_by_new_keys > 1.5 * self.seconds_left
+            and self.seconds_left_by_new_keys > _MUCH_LONGER_FACTOR * self.seconds_left
         )
 
     @property
     def has_much_history(self) -> bool:
         """Whether old revisions take over a quarter of the file."""
-        return 4 * self.history_bytes > self.db_size
+        return self.history_bytes > _MUCH_HISTORY_SHARE_OF_FILE * self.db_size
 
     @property
     def growth_has_just_begun(self) -> bool:
         """Whether etcd is under a tenth full, has over an hour left, and the deadline is not the operator's.
 
-        Only seconds of writes then suggest a risk, and a first sync looks the same. If the writes go on, this
-        turns false while an hour is still left.
+        The risk then rests on only seconds of watched writes, which may be a client's harmless first sync. If
+        the writes go on, this turns false while an hour is still left.
         """
-        is_small = 10 * (self.member.db_size_in_use or 0) < (self.member.size_limit_bytes or 0)
+        limit_bytes = self.member.size_limit_bytes or 0
+        is_small = (self.member.db_size_in_use or 0) < _NEARLY_EMPTY_SHARE * limit_bytes
         return (
             is_small
             and self.seconds_left > HOUR
@@ -403,19 +428,15 @@ class SpaceAnalysis:
     @property
     def history_has_leveled_off(self) -> bool:
         """Whether there is much history, but a regular compaction keeps it from growing."""
-        pace = self.facts.growth_rates
-        steady = (
-            pace
-            and pace.retention.is_regular
-            and pace.history_bytes_per_second
-            and self.seconds_left == math.inf
+        rates = self.facts.growth_rates
+        if rates is None or not rates.history_bytes_per_second or not rates.retention.is_regular:
+            return False
+        is_full = self.nospace_armed or self.member.usage >= 1
+        # There is a description only if some member's file grows so fast that it is full within ten minutes.
+        a_file_grows_fast = bool(self.facts.describe_file_growth(within=USUAL_HISTORY_SECONDS))
+        is_filling_up = (
+            self.seconds_left != math.inf
+            or a_file_grows_fast
+            or self.facts.only_operator_sees_flood
         )
-        # `describe_file_growth` is not empty if a file grows so fast that it is full within these ten minutes.
-        grows = (
-            self.nospace_armed
-            or self.member.usage >= 1
-            or self.facts.describe_file_growth(USUAL_HISTORY_SECONDS)
-        )
-        return bool(
-            steady and self.has_much_history and not (grows or self.facts.only_operator_sees_flood)
-        )
+        return self.has_much_history and not is_full and not is_filling_up

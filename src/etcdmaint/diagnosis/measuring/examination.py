@@ -430,11 +430,13 @@ class Examination:
         pace = estimate_growth_rates(self.report, activity, signs)
         full_in, full_by = time_left(self.report, pace, activity.seconds)
         # Without /metrics, only the statuses show the growth.
-        measured = MeasuredWrites(seconds=elapsed, put=None, in_use=by_status.in_use)
+        measured = MeasuredWrites(
+            seconds=elapsed, put_bytes=None, in_use_growth_bytes=by_status.in_use
+        )
         if before and after and before.put_bytes is not None and after.put_bytes is not None:
             put = after.put_bytes - before.put_bytes
             measured = MeasuredWrites(
-                seconds=seconds, put=put, in_use=_in_use_growth(before, after)
+                seconds=seconds, put_bytes=put, in_use_growth_bytes=_in_use_growth(before, after)
             )
         facts = without_minor_writers(
             replace(facts, growth=growth_by_member, growth_rates=pace), activity, measured

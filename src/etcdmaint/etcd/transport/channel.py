@@ -1,8 +1,8 @@
-"""Opens the gRPC channel to one address for `calls.Caller`, and says why if that fails.
+"""Opens the gRPC channel to one etcd address, and says why if that fails.
 
-A channel is never balanced and never shared, so that who answers is who was asked. Nothing has left this
-process before the channel is READY (MemberUnreachable); after that the outcome of a broken call is unknown
-(ConnectionLost).
+Maintenance calls such as Defragment act on the member that receives them, so a channel is never balanced or
+shared between addresses. Connecting is a step of its own, before any call. If it fails, the caller knows that
+nothing was sent, whereas a call that breaks later may or may not have been carried out.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.transport.connect_failure import accepts_connections, diagnose_connect_failure
 
 # More than etcd will hold, but a bound for a peer that is not etcd.
-_LARGEST_ANSWER = 512 * 1024 * 1024
-# etcd limits a part of a range by its number of keys. Behind small values, one part can have a gigabyte of
-# large ones. gRPC refuses it by its header, before it takes any memory.
-_LARGEST_PART = {
+_MAX_ANSWER_BYTES = 512 * 1024 * 1024
+# etcd limits a page of a Range only by its number of keys, so a page of large values can have a gigabyte.
+# With this limit, gRPC refuses such an answer by its header, before it takes any memory.
+_RANGE_ANSWER_LIMIT = {
     "name": [{"service": "etcdserverpb.KV", "method": "Range"}],
     "maxResponseMessageBytes": 32 << 20,
 }
 # etcd lists all keys of a lease or none, and their names take six times their size once they are parsed.
-_LARGEST_LEASE = {
+_LEASE_ANSWER_LIMIT = {
     "name": [{"service": "etcdserverpb.Lease", "method": "LeaseTimeToLive"}],
     "maxResponseMessageBytes": 2 << 20,
 }
@@ -41,36 +41,34 @@ _FAILED = (grpc.ChannelConnectivity.TRANSIENT_FAILURE, grpc.ChannelConnectivity.
 
 
 class MemberConnection:
-    """Opens a channel when one is needed.
+    """Opens a channel when one is needed, directly or through a tunnel (a port-forward to the member's Pod).
 
-    Each attempt gets a new channel, because gRPC waits ever longer before it reconnects an old one. `bounded`
-    limits the size of an answer with keys or with a lease.
-
-    `_endpoint` is the address as given, and `_dialled` what the address map or a tunnel makes of it. A *tunnel*
-    is a port-forward to the member's Pod. `ready` cancels `_connect` at the deadline, so `_connect` leaves what
-    it has learned in `_timeout_reason` and `_tunnel_fault`, for the error. `_handshakes` can keep the channel
-    of such an attempt for a later one.
+    Each attempt gets a new channel, because gRPC waits ever longer before it reconnects an old one. `keepalive`
+    is the seconds between pings. `bounded` limits the size of the answers to Range and LeaseTimeToLive.
     """
 
     def __init__(
         self, endpoint: Endpoint, access: Access, *, keepalive: float, bounded: bool = True
     ) -> None:
-        self._bounds = [_LARGEST_PART, _LARGEST_LEASE] if bounded else []
+        self._answer_limits = [_RANGE_ANSWER_LIMIT, _LEASE_ANSWER_LIMIT] if bounded else []
         self._endpoint = endpoint
         self._tls = access.tls
         self._tunnels = access.tunnels
         self._handshakes = access.handshakes
-        self._tunnel_fault: EtcdError | None = None
+        # The address that is really dialled, which the address map or a tunnel may have changed.
         self._dialled: Endpoint | Path = access.address_map.resolve(endpoint)
         # A final dot is for the resolver. etcd refuses a handshake that has it (RFC 6066, section 3).
         name = (access.tls and access.tls.server_name) or endpoint.host
         self._server_name = name.removesuffix(".")
-        self._keepalive = round(keepalive * 1000)
+        self._keepalive_ms = round(keepalive * 1000)
         self._channel: aio.Channel | None = None
         # A channel that was replaced may still have a call on it, which keeps it alive until its end.
         self._channels: weakref.WeakSet[aio.Channel] = weakref.WeakSet()
         self._connecting = asyncio.Lock()
+        # A timeout cancels `_connect`, which then cannot return what it has learned about the silent address.
+        # So `_find_out_why_silent` stores that here in advance, and `_timeout_error` reads it.
         self._timeout_reason = UnreachableReason.CONNECT_TIMEOUT
+        self._tunnel_fault: EtcdError | None = None
         self.closed = False
 
     @property
@@ -95,12 +93,7 @@ class MemberConnection:
                     await self._connect(deadline - begun)
                 return self._channel
         except TimeoutError:
-            hangs = self._timeout_reason is UnreachableReason.NOT_RESPONDING
-            what = "it accepts a connection, but gives no answer" if hangs else "no connection"
-            why: EtcdError = self._tunnel_fault or MemberUnreachable(
-                f"{what} within {round(limit or max(deadline - begun, 0), 2):g} s",
-                unreachable_reason=self._timeout_reason,
-            )
+            why = self._timeout_error(limit or max(deadline - begun, 0))
         except EtcdError as fault:
             why = fault
         where = str(self._endpoint)
@@ -109,6 +102,16 @@ class MemberConnection:
             code="UNAVAILABLE",
             endpoint=where,
             unreachable_reason=why.unreachable_reason,
+        )
+
+    def _timeout_error(self, waited_seconds: float) -> EtcdError:
+        """Return the error for an attempt that has run out of time."""
+        if self._tunnel_fault:
+            return self._tunnel_fault
+        hangs = self._timeout_reason is UnreachableReason.NOT_RESPONDING
+        what = "it accepts a connection, but gives no answer" if hangs else "no connection"
+        return MemberUnreachable(
+            f"{what} within {round(waited_seconds, 2):g} s", unreachable_reason=self._timeout_reason
         )
 
     async def _connect(self, seconds: float) -> None:
@@ -128,8 +131,8 @@ class MemberConnection:
         if self._tunnels:
             self._dialled, self._server_name = await self._tunnels.route(self._endpoint)
         # An earlier attempt may have run out of time, and left its handshake to go on. Use that channel if so.
-        finished = self._handshakes.take(self._dial_key) if self._handshakes else None
-        channel = finished or self._open()
+        kept_channel = self._handshakes.take(self._dial_key) if self._handshakes else None
+        channel = kept_channel or self._open()
         self._channels.add(channel)
         self._timeout_reason = UnreachableReason.CONNECT_TIMEOUT
         probe_after: float | None = seconds / 2
@@ -145,45 +148,66 @@ class MemberConnection:
                     async with asyncio.timeout(probe_after):
                         await channel.wait_for_state_change(state)
                 except TimeoutError:
-                    # gRPC does not distinguish a host that drops packets from a process that hangs.
-                    # Find that out once, when half of the time is over.
-                    probe_after = None
-                    if self._tunnels:
-                        self._timeout_reason = UnreachableReason.NOT_RESPONDING
-                        self._tunnel_fault = await self._tunnels.fault(self._endpoint, since)
-                    elif await accepts_connections(self._dialled, seconds / 4):
-                        self._timeout_reason = UnreachableReason.NOT_RESPONDING
+                    probe_after = None  # Probe only once, when half of the time is over.
+                    await self._find_out_why_silent(since, probe_seconds=seconds / 4)
             raise MemberUnreachable("this client is closed")
         finally:
-            if self._channel is not channel and not self._hand_over(channel, since):
-                await channel.close()
+            if self._channel is not channel:
+                await self._keep_for_later_or_close(channel, since)
+
+    async def _find_out_why_silent(self, since: float, *, probe_seconds: float) -> None:
+        """Store why the attempt that began at `since` gets no answer, in case that it times out.
+
+        gRPC does not distinguish a host that drops packets from a process that hangs. A plain connection does,
+        because the host accepts it even for a process that hangs.
+        """
+        if self._tunnels:
+            self._timeout_reason = UnreachableReason.NOT_RESPONDING
+            self._tunnel_fault = await self._tunnels.fault(self._endpoint, since)
+        elif await accepts_connections(self._dialled, probe_seconds):
+            self._timeout_reason = UnreachableReason.NOT_RESPONDING
 
     @property
     def _dial_key(self) -> Hashable:
         """All that decides whom a channel reaches, as whom, and with which options."""
-        return self._dialled, self._server_name, self._tls, self._keepalive, bool(self._bounds)
+        return (
+            self._dialled,
+            self._server_name,
+            self._tls,
+            self._keepalive_ms,
+            bool(self._answer_limits),
+        )
 
-    def _hand_over(self, channel: aio.Channel, since: float) -> bool:
-        """Leave the channel of an attempt that was cut short to `Access.handshakes`, if that takes it."""
-        if self._handshakes is None or self.closed or channel.get_state() in _FAILED:
-            return False
-        if is_taken := self._handshakes.keep(self._dial_key, channel, time.monotonic() - since):
-            self._channels.discard(channel)
-        return is_taken
+    async def _keep_for_later_or_close(self, channel: aio.Channel, since: float) -> None:
+        """Dispose of the channel of an unsuccessful attempt that began at `since`.
+
+        On a loaded host, a TLS handshake can take longer than any one attempt. So a channel that has not failed
+        is offered to `_handshakes`, where it goes on connecting. If `keep` accepts it, `_handshakes` owns it,
+        and closes it unless a later attempt takes it.
+        """
+        if self._handshakes and not self.closed and channel.get_state() not in _FAILED:
+            spent_seconds = time.monotonic() - since
+            if self._handshakes.keep(self._dial_key, channel, spent_seconds):
+                self._channels.discard(channel)
+                return
+        await channel.close()
 
     async def _why_failed(self, since: float) -> EtcdError:
-        """Return why the attempt that began at `since` has failed. A tunnel's own fault comes first.
+        """Return why the attempt that began at `since` has failed.
 
-        A tunnel to a stopped member accepts a connection and closes it, as a failed handshake does.
+        A tunnel to a stopped member accepts a connection and closes it, which looks like a failed handshake.
+        So a fault that the tunnel reports takes precedence over our own diagnosis.
         """
         if self._tunnels and (fault := await self._tunnels.fault(self._endpoint, since)):
             return fault
         diagnosed = await diagnose_connect_failure(self._dialled, self._tls, self._server_name)
-        return (
-            await self._tunnels.fault(self._endpoint, since) if self._tunnels else None
-        ) or diagnosed
+        # The diagnosis has dialled through the tunnel too, and the tunnel may have failed only then.
+        if self._tunnels and (fault := await self._tunnels.fault(self._endpoint, since)):
+            return fault
+        return diagnosed
 
     def _open(self) -> aio.Channel:
+        """Create a channel to the dialled address. It does not connect yet."""
         options: list[tuple[str, int | str]] = [
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.lb_policy_name", "pick_first"),
@@ -191,8 +215,8 @@ class MemberConnection:
             ("grpc.enable_http_proxy", 0),
             # No retries of any kind: a Defragment that is sent twice runs twice.
             ("grpc.enable_retries", 0),
-            ("grpc.max_receive_message_length", _LARGEST_ANSWER),
-            ("grpc.service_config", json.dumps({"methodConfig": self._bounds})),
+            ("grpc.max_receive_message_length", _MAX_ANSWER_BYTES),
+            ("grpc.service_config", json.dumps({"methodConfig": self._answer_limits})),
             ("grpc.max_send_message_length", -1),
             # What the peer may send ahead of its reader: gRPC would widen it to tens of megabytes.
             ("grpc.http2.bdp_probe", 0),
@@ -200,9 +224,9 @@ class MemberConnection:
             # A host that vanishes under a long call is noticed by pings, sent only while a call is
             # open (etcd hangs up on more). ping_timeout_ms is the one that ends the call;
             # without max_pings_without_data = 0 they would stop after the second.
-            ("grpc.keepalive_time_ms", self._keepalive),
-            ("grpc.keepalive_timeout_ms", self._keepalive),
-            ("grpc.http2.ping_timeout_ms", self._keepalive),
+            ("grpc.keepalive_time_ms", self._keepalive_ms),
+            ("grpc.keepalive_timeout_ms", self._keepalive_ms),
+            ("grpc.http2.ping_timeout_ms", self._keepalive_ms),
             ("grpc.keepalive_permit_without_calls", 0),
             ("grpc.http2.max_pings_without_data", 0),
             # The operator has hundreds of channels. Each keeps a buffer for the TLS record that it sends,

@@ -1,8 +1,9 @@
-"""Remembers a cluster's members, so that it is found after the machines at its given endpoints are replaced.
+"""Remembers a cluster's members, so that it is still found after the machines at its endpoints are replaced.
 
-An address can be given to another etcd, and etcds from one manifest have the same cluster ID. So an answer
-counts as this cluster's only if it comes from a remembered member, or from one that such a member lists.
-The *seeds* are the endpoints that the user gave.
+The endpoints that the user gave are called seeds. When a seed's machine is replaced, its address can pass to
+another etcd, which must not be changed by mistake. The cluster ID does not reveal that, because etcds from one
+manifest have the same ID. So an answer counts as this cluster's only if it comes from a remembered member, or
+from a member that a remembered one lists. Any other member that answers is called a stranger.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from etcdmaint.etcd.types import Member, MemberList, format_id
 
 MemberAddresses = frozenset[tuple[int, Endpoint]]
 """Member IDs, each with a client URL."""
+_AnswerByEndpoint = dict[Endpoint, MemberList]
 
 
 def addresses_of(members: Iterable[Member]) -> MemberAddresses:
@@ -31,20 +33,22 @@ def addresses_of(members: Iterable[Member]) -> MemberAddresses:
     return frozenset(addresses)
 
 
+def _advertised_urls(answers: Iterable[MemberList]) -> set[Endpoint]:
+    return {url for answer in answers for _, url in addresses_of(answer.members)}
+
+
 @dataclass(slots=True, eq=False)
 class LastSeenMembers:
-    """The cluster to which `seeds` have led. All connections through these seeds share it, and update it.
-
-    `outdated_seeds` are the seeds that lead to no member any more. `has_conflict` is whether a seed
-    led to another cluster at the last check.
-    """
+    """The cluster to which `seeds` have led. All connections through these seeds share it, and update it."""
 
     seeds: tuple[Endpoint, ...]
     cluster_id: int = 0
     members: MemberAddresses = frozenset()
     outdated_seeds: frozenset[Endpoint] = frozenset()
+    """The seeds that no longer lead to a member of this cluster."""
     has_conflict: bool = False
-    _stored: object = None
+    """Whether the last `check_same_cluster` has refused a stranger."""
+    _last_loaded: object = None
 
     @property
     def urls(self) -> set[Endpoint]:
@@ -52,17 +56,22 @@ class LastSeenMembers:
         return {url for _, url in self.members}
 
     def load(self, cluster_id: int, members: MemberAddresses, *, outdated: bool) -> None:
-        """Take over a stored record if it has changed. Otherwise this process knows as much, or more.
+        """Adopt the members from an EtcdConnection's status, unless that status was loaded before.
 
-        The record says only whether any seed is `outdated_seeds`. Unless this process knows which, all
-        seeds that no member advertises count as that.
+        An unchanged status is ignored, because this process may have learned more since. The status says only
+        whether some seed is `outdated`. If this process does not know which, it assumes that of every seed that
+        no member advertises.
         """
-        if (stored := (cluster_id, members, outdated)) != self._stored:
-            self._stored = stored
-            self.cluster_id = cluster_id
-            self.members = members
-            unlisted = self.outdated_seeds or frozenset(self.seeds) - self.urls
-            self.outdated_seeds = unlisted if outdated else frozenset()
+        stored = (cluster_id, members, outdated)
+        if stored == self._last_loaded:
+            return
+        self._last_loaded = stored
+        self.cluster_id = cluster_id
+        self.members = members
+        if not outdated:
+            self.outdated_seeds = frozenset()
+        elif not self.outdated_seeds:
+            self.outdated_seeds = frozenset(self.seeds) - self.urls
 
     def remember_members(self, cluster_id: int, members: Collection[Member]) -> None:
         """Remember a member list."""
@@ -84,55 +93,102 @@ class LastSeenMembers:
         known: KnownCluster | None = None,
         vacant_seeds: Collection[Endpoint] = (),
     ) -> None:
-        """Raise ClusterNotHealthy (`MixedClusters`) if the seeds and the memory lead to different clusters.
+        """Raise ClusterNotHealthy if a stranger answers that cannot be this cluster after a restore.
 
-        `answers` are `discovery.MemberLists`. `known` and `vacant_seeds` are from the `ClusterMemory`. It also
-        sets `has_conflict`, and may add to `outdated_seeds`.
-
-        If only another cluster answers, this one may have been restored, which `known.admit` decides. With
-        outdated seeds, the other cluster also needs a remembered member's address, or a person's consent.
-        A name or a balancer that was moved to another cluster is not outdated: it is no machine's own address.
+        `answers` maps each client that was asked to its member list or its error. `known` has the cluster ID
+        that a person has accepted, if any. `vacant_seeds` are the seeds at which no member was found earlier.
+        Also updates `has_conflict` and `outdated_seeds`.
         """
-        lists = {c.endpoint: a for c, a in answers.items() if isinstance(a, MemberList)}
-        remembered = [answer for answer in lists.values() if self.is_member(answer)]
-        listed = {
-            (self.cluster_id, member.id) for answer in remembered for member in answer.members
+        member_lists = {
+            client.endpoint: answer
+            for client, answer in answers.items()
+            if isinstance(answer, MemberList)
         }
-        strangers = {
+        our_answers = [answer for answer in member_lists.values() if self.is_member(answer)]
+        strangers = self._strangers_among(member_lists, our_answers)
+        self.has_conflict = bool(strangers) and not self._may_be_restored(
+            strangers, our_answers, known
+        )
+        if self.has_conflict:
+            self._mark_outdated_seeds(strangers, our_answers, vacant_seeds)
+            raise self._conflict_error(strangers, our_answers, known)
+
+    def _strangers_among(
+        self, member_lists: _AnswerByEndpoint, our_answers: list[MemberList]
+    ) -> _AnswerByEndpoint:
+        """Return the answers of the members that are neither remembered nor listed in `our_answers`."""
+        listed = {
+            (self.cluster_id, member.id) for answer in our_answers for member in answer.members
+        }
+        return {
             url: answer
-            for url, answer in sorted(lists.items())
-            if answer not in remembered
+            for url, answer in sorted(member_lists.items())
+            if answer not in our_answers
             and (answer.header.cluster_id, answer.header.member_id) not in listed
         }
-        stranger_urls = {
-            url for each in strangers.values() for _, url in addresses_of(each.members)
-        }
-        other_ids = {each.header.cluster_id for each in strangers.values()} - {self.cluster_id}
-        is_accepted = known is not None and other_ids == {known.accepted_id}
-        # A stranger is neither remembered nor listed by a remembered member. It is a conflict if our cluster
-        # answers too, or if seeds are outdated and the stranger's cluster has none of our addresses.
-        is_elsewhere = self.outdated_seeds and not stranger_urls & self.urls
-        self.has_conflict = bool(strangers and (remembered or (is_elsewhere and not is_accepted)))
-        if self.has_conflict:
-            our_urls = self.urls | {
-                url for each in remembered for _, url in addresses_of(each.members)
-            }
-            # A seed is outdated if it is a stranger's own address or was vacant, and no member of ours has it.
-            self.outdated_seeds |= (strangers.keys() & stranger_urls.union(vacant_seeds)) - our_urls
+
+    def _may_be_restored(
+        self,
+        strangers: _AnswerByEndpoint,
+        our_answers: list[MemberList],
+        known: KnownCluster | None,
+    ) -> bool:
+        """Return whether the strangers may be this cluster after a restore, which can change all IDs.
+
+        This only rules cases out. `KnownCluster.admit` asks for evidence before another cluster ID is used.
+        """
+        if our_answers:
+            return False  # The remembered cluster still runs, so there are two.
+        if not self.outdated_seeds:
+            return True
+        # Our cluster had left some seeds, so anybody's etcd may be there now. The strangers must therefore
+        # have the address of a remembered member, or a person's consent.
+        has_our_address = bool(_advertised_urls(strangers.values()) & self.urls)
+        is_accepted = known is not None and self._new_cluster_ids(strangers) == {known.accepted_id}
+        return has_our_address or is_accepted
+
+    def _new_cluster_ids(self, strangers: _AnswerByEndpoint) -> set[int]:
+        return {answer.header.cluster_id for answer in strangers.values()} - {self.cluster_id}
+
+    def _mark_outdated_seeds(
+        self,
+        strangers: _AnswerByEndpoint,
+        our_answers: list[MemberList],
+        vacant_seeds: Collection[Endpoint],
+    ) -> None:
+        """Mark the seeds that have passed to a stranger's machine, unless one of our members advertises them.
+
+        That is assumed if the strangers advertise the seed themselves, or if it was vacant. Any other seed may
+        be a DNS name or a load balancer that was moved to the other cluster, and is not marked.
+        """
+        advertised_or_vacant = _advertised_urls(strangers.values()).union(vacant_seeds)
+        our_urls = self.urls | _advertised_urls(our_answers)
+        self.outdated_seeds |= (strangers.keys() & advertised_or_vacant) - our_urls
+
+    def _conflict_error(
+        self,
+        strangers: _AnswerByEndpoint,
+        our_answers: list[MemberList],
+        known: KnownCluster | None,
+    ) -> ClusterNotHealthy:
+        """Return the error that names the first stranger, and says how to choose between the clusters."""
+        if our_answers:
             advice = "Set spec.endpoints to the members of the one that is meant"
-            if not remembered:
-                addresses = ", ".join(map(str, sorted(stranger_urls))) or "no known URL"
-                accept = "If it has replaced yours, change spec.endpoints in any way"
-                if known is not None and other_ids:
-                    accept = known.acceptance_advice(min(other_ids))
-                advice = f"Only the new one answers, with members at {addresses}. {accept}"
-            elif not self.outdated_seeds:
+            if not self.outdated_seeds:
                 advice += ". If the new one replaces the old one, stop the old one first"
-            url, answer = next(iter(strangers.items()))
-            raise ClusterNotHealthy(
-                "MixedClusters",
-                f"{url} leads to member {format_id(answer.header.member_id)} of cluster "
-                f"{format_id(answer.header.cluster_id)}, which is not the etcd that was last seen (cluster "
-                f"{format_id(self.cluster_id)} at {', '.join(map(str, sorted(self.urls)))}). Neither is "
-                f"changed. {advice}",
-            )
+        else:
+            stranger_urls = sorted(_advertised_urls(strangers.values()))
+            addresses = ", ".join(map(str, stranger_urls)) or "no known URL"
+            new_ids = self._new_cluster_ids(strangers)
+            accept = "If it has replaced yours, change spec.endpoints in any way"
+            if known is not None and new_ids:
+                accept = known.acceptance_advice(min(new_ids))
+            advice = f"Only the new one answers, with members at {addresses}. {accept}"
+        url, answer = next(iter(strangers.items()))
+        return ClusterNotHealthy(
+            "MixedClusters",
+            f"{url} leads to member {format_id(answer.header.member_id)} of cluster "
+            f"{format_id(answer.header.cluster_id)}, which is not the etcd that was last seen (cluster "
+            f"{format_id(self.cluster_id)} at {', '.join(map(str, sorted(self.urls)))}). Neither is "
+            f"changed. {advice}",
+        )

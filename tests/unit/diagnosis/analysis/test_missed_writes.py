@@ -38,7 +38,9 @@ def watched(*, skipped, put, in_use, **facts):
         RetentionEstimate(3600, 3600, "nothing has compacted it yet"),
     )
     seen = with_writers(etcd(148, 148, 100, 48, growth_rates=pace, **facts), watch)
-    measured = MeasuredWrites(seconds=5.0, put=put and put * MIB, in_use=in_use * MIB)
+    measured = MeasuredWrites(
+        seconds=5.0, put_bytes=put and put * MIB, in_use_growth_bytes=in_use * MIB
+    )
     found = without_minor_writers(seen, watch, measured)
     return replace(found, unknown=tuple(what_was_missed(found, watch)))
 
