@@ -160,11 +160,13 @@ STEPS = {
     "causes._SHRINK_LATER": [AGAIN],
     "causes._not_counted": [HISTORY],
     "causes._count": [UNCOUNTED],
-    "rescue_steps.rescue_steps": [
+    "rescue_steps._rescue_with_warnings": [
         WARNING,
         AGAIN,
         address("Make every member reachable"),
         filling("etcdmaint rescue"),
+    ],
+    "rescue_steps.rescue_steps": [
         down("Leave out --accept-down.*The rescue waits"),
         learner("Then: etcdmaint rescue", True),
         plain("stop it"),
@@ -218,12 +220,12 @@ STEPS = {
     ],
     "purge_steps._deletion": [leak("Have the application"), CLIENT],
     "purge_steps._purge": [Followed("test_helms_history_is_deleted_and_its_release_stays", "superseded")],
-    "deletion._lasting": [CLIENT, CLIENT],
+    "deletion._prevention_steps": [CLIENT, CLIENT],
     "deletion.certificate_request_limit_steps": [CLIENT],
     "space_steps._pruning": [CLIENT],
     "deletion._EVENT_TTL": [CLIENT],
     "deletion._HISTORY_MAX": [CLIENT],
-    "deletion._release": [
+    "deletion._undeletable_object_steps": [
         *[Followed("test_objects_whose_definition_is_gone_are_deleted")] * 2,
         CLIENT,
         Followed("test_objects_that_wait_for_a_finalizer_are_released"),

@@ -1,7 +1,8 @@
-"""Decides whether a defragmentation alone ends the finding on space, so that no history is lost. Pure.
+"""Decides whether a nearly full etcd can be cured by a defragmentation alone. Does no I/O.
 
-The other planning modules ask before they advise a compaction, which drops the old revisions (the *history*).
-Without one, the defragmentation also copies the history, so it needs more disk and more time.
+The usual cure begins with a compaction, after which old revisions can no longer be read or watched. That loss
+is needless if the file has enough free pages already. But the defragmentation then has to copy the old
+revisions too, which takes more disk and blocks the member for longer, so both costs are checked here.
 """
 
 from __future__ import annotations
@@ -22,11 +23,9 @@ from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 def defragmentation_suffices(space: SpaceAnalysis) -> bool:
     """Return whether a defragmentation makes room in every nearly full file, for hours, and does no harm."""
     facts = space.facts
-    if (
-        space.nospace_armed
-        or not space.is_nearly_full
-        or (facts.unreachable_voters and not facts.accept_down_flags)
-    ):
+    # There are no --accept-down flags if `defrag` may not go on without the voters that do not answer.
+    is_blocked_by_missing_voters = facts.unreachable_voters and not facts.accept_down_flags
+    if space.nospace_armed or not space.is_nearly_full or is_blocked_by_missing_voters:
         return False
     full = (each for each in facts.members_with_sizes if each.usage > NEARLY_FULL_SHARE)
     return (
@@ -37,21 +36,23 @@ def defragmentation_suffices(space: SpaceAnalysis) -> bool:
 
 
 def _room_lasts(space: SpaceAnalysis) -> bool:
-    """Return whether only the file's size is wrong, and the writes leave it below 80 % for six hours."""
+    """Return whether the defragmented file would stay below 80 % of its limit for six hours."""
     facts = space.facts
-    if (
-        facts.revisions_if_never_compacted
-        or facts.only_operator_sees_flood
-        or space.seconds_left < FORECAST_HORIZON_SECONDS
-    ):
+    was_never_compacted = facts.revisions_if_never_compacted > 0
+    # The operator watches for longer than a diagnosis, so it can see growth that our rates have missed.
+    has_unmeasured_growth = facts.only_operator_sees_flood
+    fills_up_soon = space.seconds_left < FORECAST_HORIZON_SECONDS
+    if was_never_compacted or has_unmeasured_growth or fills_up_soon:
         return False
     if facts.growth_rates is None:
         return True
-    room = NEARLY_FULL_SHARE * space.member.size_limit_bytes if space.member.size_limit_bytes else 0
-    after = replace(
-        facts.growth_rates, bytes_until_full=float(room - (space.member.db_size_in_use or 0))
-    )
-    return after.seconds_until_full(after.retention.most) >= FORECAST_HORIZON_SECONDS
+    # Repeat the forecast for a file that has shrunk to dbSizeInUse, and that counts as full at 80 %.
+    nearly_full_bytes = NEARLY_FULL_SHARE * (space.member.size_limit_bytes or 0)
+    spare_bytes = nearly_full_bytes - (space.member.db_size_in_use or 0)
+    forecast = replace(facts.growth_rates, bytes_until_full=float(spare_bytes))
+    # How long etcd keeps old revisions is only estimated, so assume the longest time.
+    longest_retention_seconds = forecast.retention.most
+    return forecast.seconds_until_full(longest_retention_seconds) >= FORECAST_HORIZON_SECONDS
 
 
 def _is_harmless(space: SpaceAnalysis) -> bool:
@@ -73,11 +74,11 @@ def _copy_fits(member: MemberReport) -> bool:
 def _stalls_controllers(space: SpaceAnalysis) -> bool:
     """Return whether copying the history blocks a member for too long for Kubernetes' controllers.
 
-    They exit after 10 seconds without an answer. History counts if it tips the time over that, or adds as much.
+    They exit after 10 seconds without an answer. The old revisions are to blame if they push the time over
+    that deadline, or if they alone take that long to copy.
     """
-    with_history = blocked_seconds(space.facts, space.member, space.member.db_size_in_use or 0)
-    without_history = blocked_seconds(space.facts, space.member, space.unreclaimable_bytes)
-    decides = without_history < RENEW_DEADLINE_SECONDS <= with_history
-    return space.facts.is_kubernetes and (
-        decides or with_history - without_history >= RENEW_DEADLINE_SECONDS
-    )
+    seconds_with = blocked_seconds(space.facts, space.member, space.member.db_size_in_use or 0)
+    seconds_without = blocked_seconds(space.facts, space.member, space.unreclaimable_bytes)
+    crosses_deadline = seconds_without < RENEW_DEADLINE_SECONDS <= seconds_with
+    adds_whole_deadline = seconds_with - seconds_without >= RENEW_DEADLINE_SECONDS
+    return space.facts.is_kubernetes and (crosses_deadline or adds_whole_deadline)

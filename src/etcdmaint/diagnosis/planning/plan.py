@@ -1,11 +1,11 @@
-"""Orders the steps of all findings into one numbered plan, which the reports of `diagnose` print. Pure.
+"""Orders the steps of all findings into the one numbered plan that `diagnose` prints. Does no I/O.
 
-The `StepPurpose` of a step decides its position, and whether it is shown only among the details. A
-step that several findings advise is written once. No step's text is changed. An `StepGroup` is a step together
-with its warnings, notes, sequels and alternatives.
+Each finding advises its own steps, so a person who followed them finding by finding would repeat commands, or
+restart members before etcd is cured. The plan therefore has the preparations and cures of the main findings
+first, then the prevention, and leaves the rest to the details. A step that several findings advise is written
+once. A step moves together with its warnings, notes and alternatives, as a `StepGroup`.
 
-A finding is *urgent* unless it has one of the `CALM_STATES`. The roles `IMMEDIATE_PURPOSES` are
-preparation, cure and follow-up. A step has a `call` if it runs a command of etcdmaint that changes something.
+`plan_of` chooses the findings and the order. `_PlanWriter` adds the numbers and headings, and drops repeats.
 """
 
 from __future__ import annotations
@@ -80,22 +80,22 @@ def plan_of(findings: Sequence[Finding]) -> Plan:
     parts = []
     for finding in shown:
         preparations = (
-            _advice_with_role(findings, StepPurpose.PREPARATION) if _changes_etcd(finding) else []
+            _groups_with_role(findings, StepPurpose.PREPARATION) if _changes_etcd(finding) else []
         )
         parts.append(
             writer.part(
                 finding,
                 [
                     *preparations,
-                    *_advice_with_role([finding], StepPurpose.DO_NOT, *IMMEDIATE_PURPOSES),
+                    *_groups_with_role([finding], StepPurpose.DO_NOT, *IMMEDIATE_PURPOSES),
                 ],
             )
         )
     # Prevention comes after every cure: a restart of the members needs all of them.
-    parts += writer.shared("To prevent it", _advice_with_role(shown, StepPurpose.PREVENTION))
+    parts += writer.shared("To prevent it", _groups_with_role(shown, StepPurpose.PREVENTION))
     # Leave out a minor finding if a warning above has reported its failed check already.
     not_yet_mentioned = [each for each in minor if each.check not in writer.warned_of]
-    details = writer.shared("More steps", _advice_with_role(shown, StepPurpose.DETAIL))
+    details = writer.shared("More steps", _groups_with_role(shown, StepPurpose.DETAIL))
     details += [writer.part(each, group_steps(each.steps)) for each in minor]
     also = tuple(
         f"{_minor_label(each)}: {each.summary.partition('. ')[0].rstrip('.')}."
@@ -111,42 +111,45 @@ def _minor_label(finding: Finding) -> str:
 def _main_findings(findings: Sequence[Finding]) -> list[Finding]:
     """Return the findings that are always shown: the urgent ones, and busy ones with something to wait for.
 
-    If none is urgent, they are the first finding and the first that has a cure, preferably by a command.
+    If none is urgent, they are the first finding and the best one that has a cure.
     """
     if urgent := [each for each in findings if each.state not in CALM_STATES]:
         busy = (each for each in findings if each.state is FindingLevel.BUSY)
         return urgent + [
-            each for each in busy if _advice_with_role([each], StepPurpose.PREPARATION)
+            each for each in busy if _groups_with_role([each], StepPurpose.PREPARATION)
         ]
+    first = findings[0]
+    curable = _best_curable_finding(findings)
+    if curable is None:
+        return [each for each in findings if each is first]
+    # The first finding may only report a failed health check, of which the curable one warns anyway.
+    repeats_first = first.check and any(step.repeats_check is first.check for step in curable.steps)
+    if repeats_first and curable.state is first.state:
+        return [curable]
+    return [each for each in findings if each is first or each == curable]
+
+
+def _best_curable_finding(findings: Sequence[Finding]) -> Finding | None:
+    """Return the first finding that has a cure, preferring one with an etcdmaint command (a `call`)."""
     curable = [
         each
         for each in findings
-        if _advice_with_role([each], StepPurpose.PREPARATION, StepPurpose.CURE)
+        if _groups_with_role([each], StepPurpose.PREPARATION, StepPurpose.CURE)
     ]
-    best = [each for each in curable if any(step.call for step in each.steps)] or curable
-    first = findings[0]
-    steps_of_same_state = (
-        step for each in best[:1] if each.state is first.state for step in each.steps
-    )
-    # The first finding may only report a failed `check`, which a warning of the best one repeats
-    # (`repeats_check`).
-    if first.check and any(step.repeats_check is first.check for step in steps_of_same_state):
-        return best[:1]  # Its warning says what the first one does.
-    return [each for each in findings if each is first or each in best[:1]]
+    with_command = [each for each in curable if any(step.call for step in each.steps)]
+    return next(iter(with_command or curable), None)
 
 
 def _changes_etcd(finding: Finding) -> bool:
     """Return whether the finding's steps change etcd, and so must wait for all findings' preparations."""
     steps = (
-        step for each in _advice_with_role([finding], *IMMEDIATE_PURPOSES) for step in each.steps
+        step for each in _groups_with_role([finding], *IMMEDIATE_PURPOSES) for step in each.steps
     )
     return any(step.call or step.effect & _CHANGES for step in steps)
 
 
-def _advice_with_role(findings: Iterable[Finding], *roles: StepPurpose) -> list[StepGroup]:
-    return [
-        advice for each in findings for advice in group_steps(each.steps) if advice.role in roles
-    ]
+def _groups_with_role(findings: Iterable[Finding], *roles: StepPurpose) -> list[StepGroup]:
+    return [group for each in findings for group in group_steps(each.steps) if group.role in roles]
 
 
 class _PlanWriter:
@@ -161,11 +164,14 @@ class _PlanWriter:
 
     def part(self, finding: Finding, groups: Sequence[StepGroup]) -> PlanPart:
         """Return the part of the plan for a finding with these steps."""
-        banned = (step for each in groups if each.role is StepPurpose.DO_NOT for step in each.steps)
-        do_not = tuple(step.text for step in banned if self._is_new(step))
-        heading = (
-            "What helps" if finding.state in CALM_STATES else "Then" if self._number else "Do now"
-        )
+        bans = (step for each in groups if each.role is StepPurpose.DO_NOT for step in each.steps)
+        do_not = self._write_new_texts(bans)
+        if finding.state in CALM_STATES:
+            heading = "What helps"
+        elif self._number == 0:
+            heading = "Do now"
+        else:
+            heading = "Then"
         sections = self._sections(
             heading, [each for each in groups if each.role is not StepPurpose.DO_NOT]
         )
@@ -185,49 +191,62 @@ class _PlanWriter:
     ) -> tuple[Section, ...]:
         """Put the steps below headings: `first`, then `later` once the cures have ended, and "Or".
 
-        Each alternative begins a section "Or".
+        For example, a cure, its alternative and a follow-up stand below "Do now", "Or" and "Then".
         """
         sections: list[Section] = []
         heading = first
-        for advice in groups:
-            if sections and (
-                heading == "Or" or advice.role not in (StepPurpose.PREPARATION, StepPurpose.CURE)
-            ):
+        for group in groups:
+            cures_have_ended = group.role not in (StepPurpose.PREPARATION, StepPurpose.CURE)
+            if sections and (heading == "Or" or cures_have_ended):
                 heading = later
-            for index, step in enumerate(self._numbered(advice)):
-                is_alternative = step.role is StepPurpose.ALTERNATIVE and index > 0
-                heading = "Or" if is_alternative else heading
-                if is_alternative or not sections or sections[-1].heading != heading:
-                    sections.append(Section(heading, ()))
-                sections[-1] = Section(heading, (*sections[-1].steps, step))
+            for index, step in enumerate(self._numbered(group)):
+                if step.role is StepPurpose.ALTERNATIVE and index > 0:
+                    heading = "Or"
+                    sections.append(Section(heading, (step,)))
+                elif sections and sections[-1].heading == heading:
+                    sections[-1] = Section(heading, (*sections[-1].steps, step))
+                else:
+                    sections.append(Section(heading, (step,)))
         # One finding may need a command twice. Another finding's run of it is the same step.
         self._written_commands |= {
             step.command for each in groups for step in each.steps if step.call
         }
         return tuple(sections)
 
-    def _numbered(self, advice: StepGroup) -> Iterator[PlannedStep]:
-        """Yield the advice as numbered steps, or nothing if its first step or command was written before."""
-        if advice.main_step.command in self._written_commands or not self._is_new(advice.main_step):
+    def _numbered(self, group: StepGroup) -> Iterator[PlannedStep]:
+        """Yield the group as numbered steps, or nothing if its first step or command was written before."""
+        if group.main_step.command in self._written_commands or self._was_written(group.main_step):
             return
-        self.warned_of |= {each.repeats_check for each in advice.steps if each.repeats_check}
-        for item in advice.items:
+        self._mark_written(group.main_step)
+        self.warned_of |= {each.repeats_check for each in group.steps if each.repeats_check}
+        for item in group.items:
             self._number += 1
-            before, after = (
-                tuple(each.text for each in filter(self._is_new, remarks))
-                for remarks in (item.warnings, item.notes)
-            )
+            warnings = self._write_new_texts(item.warnings)
+            notes = self._write_new_texts(item.notes)
             step = item.step
-            # A person may have skipped an earlier restart, and its warnings.
+            # A restart repeats its warnings, because a person may have skipped an earlier restart.
             if StepEffect.RESTARTS_MEMBERS in step.effect:
-                before = tuple(each.text for each in item.warnings)
-            yield PlannedStep(self._number, step.role, step.text, step.command, before, after, step)
+                warnings = tuple(each.text for each in item.warnings)
+            yield PlannedStep(
+                self._number, step.role, step.text, step.command, warnings, notes, step
+            )
 
-    def _is_new(self, step: AdviceStep) -> bool:
-        """Return whether the step has not been written yet, and record it as written."""
-        same = replace(
-            step, role=StepPurpose.CURE
-        )  # A step that was moved forward has another role.
-        is_new = same not in self._written_steps
-        self._written_steps.add(same)
-        return is_new
+    def _write_new_texts(self, steps: Iterable[AdviceStep]) -> tuple[str, ...]:
+        """Return the texts of the steps that the plan does not have yet, and mark them as written."""
+        texts = []
+        for step in steps:
+            if not self._was_written(step):
+                self._mark_written(step)
+                texts.append(step.text)
+        return tuple(texts)
+
+    def _was_written(self, step: AdviceStep) -> bool:
+        return _ignoring_role(step) in self._written_steps
+
+    def _mark_written(self, step: AdviceStep) -> None:
+        self._written_steps.add(_ignoring_role(step))
+
+
+def _ignoring_role(step: AdviceStep) -> AdviceStep:
+    """Return the step with a fixed role, so that it equals a copy that was moved forward in the plan."""
+    return replace(step, role=StepPurpose.CURE)

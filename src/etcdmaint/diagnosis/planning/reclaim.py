@@ -1,19 +1,17 @@
-"""Advises the compaction and the one defragmentation that make room while etcd still takes writes. Pure.
+"""Advises the compaction and the defragmentation that make room while etcd still takes writes. Does no I/O.
 
-A compaction turns old revisions (the *history*) into free pages, and a defragmentation gives free pages back to
-the disk. `space_steps.py` calls `reclaim_steps`.
+A compaction turns old revisions (the history) into free pages, and a defragmentation gives free pages back to
+the disk. The first loses history and the second blocks a member, so each is advised only if it helps.
 
-`space` is the analysis of the fullest member. Its `bytes_by_part` are the bytes of old revisions
-(`OLD`), free pages and so on, and are known if it `contents_are_known`. Its `reclaiming_suffices` if the two
-commands make enough room. Its `excess_live_group` is the largest group of objects, if there is too
-much live data.
-`facts.unreachable_voters` are the voters that do not answer.
+`reclaim_steps` decides which of the two to advise, from the analysis of the fullest member. The functions below
+it answer its questions and word the steps.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from fractions import Fraction
 
 from etcdmaint.diagnosis.analysis import snapshots, volume
 from etcdmaint.diagnosis.analysis.quotas import comparable_quota
@@ -41,6 +39,9 @@ from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
 
 _AFTER_DELETION = "Only after a deletion: "
 _WITHOUT_PROTECTION = "Only if quota protection does not run: "
+# Shares of the database file. Fractions keep the comparisons exact.
+_SIGNIFICANT_SHARE = Fraction(1, 10)
+_MIN_DEFRAG_GAIN_SHARE = Fraction(1, 20)
 
 
 def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[AdviceStep]:
@@ -50,60 +51,62 @@ def reclaim_steps(space: SpaceAnalysis, deletable: int) -> Iterator[AdviceStep]:
     bytes that an advised deletion frees before them.
     """
     facts = space.facts
-    drops_history = _drops_history(space)
-    is_lossless = defragmentation_suffices(space)
+    drops_history = _should_drop_history(space)
     follows_deletion = bool(deletable) and _needs_deletion(space)
-    is_cure = is_lossless or (
-        space.reclaiming_suffices and not (follows_deletion or space.has_smaller_quota)
-    )
-    role = StepPurpose.CURE if is_cure else StepPurpose.FOLLOW_UP
-    condition = _AFTER_DELETION if follows_deletion and not drops_history else ""
-    compacts = follows_deletion or (drops_history and not _is_under_way(space))
+    has_other_cure = follows_deletion or space.has_smaller_quota
+    is_cure = defragmentation_suffices(space) or (space.reclaiming_suffices and not has_other_cure)
+    # A deletion only turns objects into history, so it always needs a compaction after it.
+    compacts = follows_deletion or (drops_history and not _running_compaction_suffices(space))
+
     if compacts and is_cure and _needs_rescue(space):
         yield from _rescue_without_alarm(space)
-        yield from shrink_learner_steps(facts, full_learners(facts), role)
+        yield from shrink_learner_steps(facts, full_learners(facts), StepPurpose.CURE)
         return
+
     if compacts and space.is_left_to_protection:
+        # Quota protection, etcdmaint's service that compacts near the quota, should do this by itself.
         role = StepPurpose.FOLLOW_UP
         condition = _WITHOUT_PROTECTION
+    else:
+        role = StepPurpose.CURE if is_cure else StepPurpose.FOLLOW_UP
+        condition = _AFTER_DELETION if follows_deletion and not drops_history else ""
     if compacts:
-        yield replace(
-            compact_once_step(facts, condition, role),
-            expected_bytes_gained=compactable_bytes(space),
-        )
-    gain = (
-        space.db_size
-        - space.unreclaimable_bytes
-        - (0 if drops_history or follows_deletion else space.bytes_by_part[OLD])
+        step = compact_once_step(facts, condition, role)
+        yield replace(step, expected_bytes_gained=compactable_bytes(space))
+
+    gained_bytes = space.db_size - space.unreclaimable_bytes
+    if not (drops_history or follows_deletion):
+        gained_bytes -= space.bytes_by_part[OLD]
+    gains_enough = (
+        space.contents_are_known and gained_bytes >= _MIN_DEFRAG_GAIN_SHARE * space.db_size
     )
-    # It gives back at least a twentieth of the file.
-    helps = space.contents_are_known and 20 * gain >= space.db_size
-    if _can_begin(facts) and (is_cure or follows_deletion or helps):
+    if _has_enough_voters(facts) and (is_cure or follows_deletion or gains_enough):
+        # With many free pages, a defragmentation helps whether or not the steps before it were taken.
+        helps_alone = space.bytes_by_part[FREE] > _SIGNIFICANT_SHARE * space.db_size
         yield from _defragmentation(
             space,
             role,
-            gain,
-            deletable * follows_deletion,
-            # If over a tenth of the file is free already, it helps without the deletion too.
-            "" if 10 * space.bytes_by_part[FREE] > space.db_size else condition,
+            gained_bytes,
+            deleted_bytes=deletable if follows_deletion else 0,
+            condition="" if helps_alone else condition,
         )
     yield from shrink_learner_steps(facts, full_learners(facts), role)
 
 
-def _can_begin(facts: DiagnosisFacts) -> bool:
-    """Return whether a run may go on without the missing voters.
+def _has_enough_voters(facts: DiagnosisFacts) -> bool:
+    """Return whether `defrag` or `rescue` may go on without the missing voters.
 
     It may not if one of them is known to run, and so would be left full, or if half of the voters are missing.
     """
     return bool(facts.accept_down_flags) or not facts.unreachable_voters
 
 
-def _is_under_way(space: SpaceAnalysis) -> bool:
+def _running_compaction_suffices(space: SpaceAnalysis) -> bool:
     """Return whether a running compaction leaves little history, and there is time to wait for it."""
     return (
         space.is_compacting
-        and not _is_pressing(space)
-        and 10 * space.bytes_by_part[OLD] <= space.db_size
+        and not _history_fills_etcd_soon(space)
+        and space.bytes_by_part[OLD] <= _SIGNIFICANT_SHARE * space.db_size
     )
 
 
@@ -111,7 +114,9 @@ def _needs_rescue(space: SpaceAnalysis) -> bool:
     """Return whether the file has reached its quota, where `compact` refuses, and a rescue can begin."""
     facts = space.facts
     return (
-        space.member.usage >= 1 and _can_begin(facts) and not snapshots.members_with_snapshot(facts)
+        space.member.usage >= 1
+        and _has_enough_voters(facts)
+        and not snapshots.members_with_snapshot(facts)
     )
 
 
@@ -125,31 +130,32 @@ def _rescue_without_alarm(space: SpaceAnalysis) -> list[AdviceStep]:
     )
     # etcd still takes writes, so a missing member is brought back first.
     call = replace(advised_run(facts, AdvisedCommand.RESCUE, accept_down=False), without_alarm=True)
-    gain = space.db_size - space.unreclaimable_bytes
+    gained_bytes = space.db_size - space.unreclaimable_bytes
     return [
         *unsafe_release_warnings(facts),
-        replace(facts.step(text, call), expected_bytes_gained=gain),
+        replace(facts.step(text, call), expected_bytes_gained=gained_bytes),
     ]
 
 
 def _defragmentation(
-    space: SpaceAnalysis, role: StepPurpose, gain: int, deleted_bytes: int, condition: str
+    space: SpaceAnalysis, role: StepPurpose, gained_bytes: int, deleted_bytes: int, condition: str
 ) -> list[AdviceStep]:
     """Return the `defrag` step with its warnings, and with flags that select the members that must shrink.
 
-    `gain` is the bytes that it is expected to give back. `deleted_bytes` are those of a deletion before it. Its
-    text begins with `condition`.
+    `gained_bytes` is what it is expected to give back. `deleted_bytes` are those of a deletion before it.
+    Its text begins with `condition`.
     """
     if not (due := _members_to_shrink(space)):
         return []
     facts = space.facts
-    freed = compactable_bytes(space) if _drops_history(space) else 0
+    compacted_bytes = compactable_bytes(space) if _should_drop_history(space) else 0
     # Live data may be this much larger than estimated, and so much less may be freed.
     sample_error = space.live_bytes_range.most - space.live_bytes_range.likely
-    rule = narrowest_rule_selecting(due, max(freed - sample_error, 0))
-    # `rule.all`: no threshold would select the due members, unless the deletion is counted too.
+    rule = narrowest_rule_selecting(due, max(compacted_bytes - sample_error, 0))
+    # `rule.all` is `defrag --all`, the last resort if no size threshold selects these members. A threshold
+    # may select them after the deletion, so try again with its bytes.
     if deleted_bytes and rule and rule.all:
-        # A person may keep many of the objects, so the default would ask for too much.
+        # A person may keep many of the objects, so the default thresholds (None) would ask for too much.
         rule = (
             narrowest_rule_selecting(
                 due, max(compactable_bytes(space) + deleted_bytes - sample_error, 0)
@@ -159,10 +165,10 @@ def _defragmentation(
     call = advised_run(
         facts, AdvisedCommand.DEFRAG, rule, accept_down=bool(facts.unreachable_voters)
     )
-    call = replace(call, after_compaction=bool(freed or deleted_bytes))
+    call = replace(call, after_compaction=bool(compacted_bytes or deleted_bytes))
     step = replace(
         facts.step(condition + _describe_defragmentation(space), call, role),
-        expected_bytes_gained=gain,
+        expected_bytes_gained=gained_bytes,
     )
     # What a deletion leaves is not known yet. The command warns by what it finds then.
     if deleted_bytes:
@@ -170,11 +176,11 @@ def _defragmentation(
     selected = [
         each
         for each in facts.members_with_sizes
-        if freed or (rule and rule.all) or is_due_for_defrag(each)
+        if compacted_bytes or (rule and rule.all) or is_due_for_defrag(each)
     ]
     return [
         *unsafe_release_warnings(facts),
-        *adapt_to_leader_transfer(facts, step, selected, freed),
+        *adapt_to_leader_transfer(facts, step, selected, compacted_bytes),
     ]
 
 
@@ -190,12 +196,12 @@ def compactable_bytes(space: SpaceAnalysis) -> int:
     )
 
 
-def _is_pressing(space: SpaceAnalysis) -> bool:
+def _history_fills_etcd_soon(space: SpaceAnalysis) -> bool:
     """Return whether the present writes mostly become history, and fill etcd within ten minutes."""
     return space.facts.writes_are_mostly_updates and space.seconds_left < USUAL_HISTORY_SECONDS
 
 
-def _drops_history(space: SpaceAnalysis) -> bool:
+def _should_drop_history(space: SpaceAnalysis) -> bool:
     """Return whether to advise a compaction: there is much history, or the room depends on it.
 
     History stays if the free pages suffice.
@@ -203,18 +209,15 @@ def _drops_history(space: SpaceAnalysis) -> bool:
     if defragmentation_suffices(space):
         return False
     in_use = space.member.db_size_in_use or 0
-    old = space.bytes_by_part[OLD]
-    # Either only dropping history gets the size in use below 80 % of the quota, or history is the larger part
-    # of the gain, and the rest is not enough.
-    room_depends_on_it = (
-        in_use - old < NEARLY_FULL_SHARE * comparable_quota(space.member.quota) < in_use
-    )
-    gain_without_history = space.db_size - space.unreclaimable_bytes - old
-    room_depends_on_it |= old > gain_without_history and not space.is_enough_to_free(
-        gain_without_history
-    )
-    is_needed = room_depends_on_it and space.is_nearly_full and space.reclaiming_suffices
-    return is_needed or _is_pressing(space) or 10 * compactable_bytes(space) > space.db_size
+    history_bytes = space.bytes_by_part[OLD]
+    nearly_full_bytes = NEARLY_FULL_SHARE * comparable_quota(space.member.quota)
+    history_makes_it_nearly_full = in_use - history_bytes < nearly_full_bytes < in_use
+    other_gain = space.db_size - space.unreclaimable_bytes - history_bytes
+    history_is_main_gain = history_bytes > other_gain and not space.is_enough_to_free(other_gain)
+    room_depends_on_history = history_makes_it_nearly_full or history_is_main_gain
+    is_needed = room_depends_on_history and space.is_nearly_full and space.reclaiming_suffices
+    is_much = compactable_bytes(space) > _SIGNIFICANT_SHARE * space.db_size
+    return is_needed or _history_fills_etcd_soon(space) or is_much
 
 
 def _needs_deletion(space: SpaceAnalysis) -> bool:
@@ -232,7 +235,7 @@ def _members_to_shrink(space: SpaceAnalysis) -> list[MemberReport]:
     member = space.member
     if full := [each for each in facts.voters if each.usage > NEARLY_FULL_SHARE]:
         return full
-    # `Pace.bytes_until_full` leaves out the free pages if the writes cannot use them.
+    # If the forecast counts only the room beyond the end of the file, the writes cannot use its free pages.
     is_fragmented = (
         facts.growth_rates
         and facts.growth_rates.bytes_until_full <= (member.size_limit_bytes or 0) - space.db_size

@@ -1,19 +1,8 @@
-"""Advises the rescue of a full etcd, also where members are down, restart or do not vote. Pure.
+"""Advises how to make a full etcd accept writes again. Does no I/O.
 
-The command `rescue` compacts, defragments, and disarms the alarm NOSPACE. `space_steps.py` and `space.py` add
-these steps to the finding on space.
-
-These fields of the `DiagnosisFacts` decide the steps:
-
-- `unreachable_voters`: the voters that do not answer. `accept_down`: the flags to go on without them; empty if
-  one is known to run, or if half of the voters are missing.
-- `just_restarted_members` and `statefulset`: members have just restarted, or run in Pods.
-  A missing one may then come back.
-- `file`: a database file was read instead of a running etcd.
-  `is_stopped_members_file`: it is a stopped member's own.
-- `protection_is_on_hold`: quota protection is *on hold*: it leaves NOSPACE armed, because the members lack room
-  for more raft log.
-- `raised_quota`: the quota that an earlier step of the plan sets.
+The cure is `etcdmaint rescue`, which compacts, defragments, and disarms the alarm NOSPACE. Usually that command
+is the only step. More are needed if etcd is stopped, if members are missing, if another rescue may be running,
+or if a learner is full, because etcd does not defragment learners. `rescue_steps` puts them in order.
 """
 
 from __future__ import annotations
@@ -23,7 +12,7 @@ from dataclasses import replace
 
 from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, ObjectGroup, StepPurpose
 from etcdmaint.diagnosis.findings.fragmentation import unsafe_release_warnings
-from etcdmaint.diagnosis.model.calls import AdvisedCommand
+from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
 from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.remedies.brake import rescue_with_brake_steps
 from etcdmaint.diagnosis.remedies.defrag_steps import advised_run, learners_of, shrink_learner_steps
@@ -45,13 +34,13 @@ def rescue_steps(
 ) -> Iterator[AdviceStep]:
     """Yield the `rescue` step, with what has to come before and after it.
 
-    `flood` is the group whose writer may need a brake, which denies its new objects. `gain` is the bytes that
-    the rescue is expected to free.
+    `flood` is the group of objects that may fill etcd again, so that the API server may have to deny new ones
+    (a brake). `gain` is the bytes that the rescue is expected to free.
     """
-    down_flags = facts.accept_down_flags
     learners = full_learners(facts)
     # A member that is named as down, and comes back, would be left full.
     call = advised_run(facts, AdvisedCommand.RESCUE, accept_down=not _awaits_members(facts))
+    # The diagnosis has read a data directory, and no running etcd.
     if facts.is_stopped_members_file:
         yield from _plain_etcd(facts)
     # A learner's file can shrink only once history is dropped. If the bytes in use leave room in the quota,
@@ -62,10 +51,29 @@ def rescue_steps(
     yield from shrink_learner_steps(
         facts, learners if learners_can_shrink else [], StepPurpose.PREPARATION
     )
+    yield from _rescue_with_warnings(facts, call, gain)
+    yield from (AdviceStep(text, role=StepPurpose.NOTE) for text in _notes(facts))
+    yield from note_if_alarm_is_not_stored(facts)
+    yield from _liveness_probe_hint(facts)
+    if not learners_can_shrink:
+        yield from shrink_learner_steps(facts, learners)
+        yield facts.step("NOSPACE stays armed until that is done. Then:", call)
+    if facts.is_stopped_members_file:
+        yield AdviceStep("If you have started a plain etcd, stop it. Then start the application.")
+    if flood:
+        yield from rescue_with_brake_steps(facts, flood, rescue=call)
+
+
+def _rescue_with_warnings(
+    facts: DiagnosisFacts, call: AdvisedCall, gained_bytes: int | None
+) -> Iterator[AdviceStep]:
+    """Yield what a person has to check first, and then the `rescue` command itself."""
     lead = "Make etcd accept writes again"
-    # A sentence on why a rescue seems to be running, or "". Under NOSPACE, a *ticket* serves as its lock.
-    sign_of_rescue = facts.sign_of_running_rescue or _LOCK_IS_HELD * facts.rescue_lock_is_held
-    # Quota protection that is on hold leaves the rescue to a person, so waiting for it would not help.
+    sign_of_rescue = facts.sign_of_running_rescue
+    if not sign_of_rescue and facts.rescue_lock_is_held:
+        sign_of_rescue = _LOCK_IS_HELD
+    # Quota protection, the service that rescues etcd automatically, goes on hold if the members have no room
+    # for more raft log. It then leaves the rescue to a person, so waiting for it would not help.
     if sign_of_rescue and facts.protection_is_on_hold:
         yield AdviceStep(
             f"Make sure that no other person runs a rescue. {sign_of_rescue}",
@@ -75,35 +83,37 @@ def rescue_steps(
         text = f"Look again in a minute: a rescue may be running. {sign_of_rescue}"
         yield AdviceStep(text, role=StepPurpose.PREPARATION, effect=StepEffect.WAITS)
         lead = "If etcd is still full then, make it accept writes again"
-    if facts.unreachable_voters and not down_flags:
+    # No --accept-down is offered if a missing member is known to run, or half of the voters are missing.
+    if facts.unreachable_voters and not facts.accept_down_flags:
         yield AdviceStep("Make every member reachable from here first.", role=StepPurpose.WARNING)
     yield from unsafe_release_warnings(facts)
-    lost = "Only old revisions are lost"
-    if not facts.is_kubernetes:
-        lost = "Current values stay, but old revisions can no longer be read"
-    # The rescue first tries to disarm the alarm, and compacts only if that fails.
+    step = facts.step(f"{lead}. {_describe_loss(facts)}:", call)
+    yield replace(step, expected_bytes_gained=gained_bytes)
+
+
+def _describe_loss(facts: DiagnosisFacts) -> str:
+    """Say which data the rescue drops."""
+    # If all have room, the rescue first tries to disarm the alarm, and compacts only if that fails.
     if not facts.file and all(
         is_well_below_quota(each.db_size, each.quota) for each in facts.members
     ):
-        lost = (
+        return (
             "Every member has room, so history is kept. Only if the alarm stays armed, it is dropped, and old "
             "revisions can no longer be read"
         )
-    yield replace(facts.step(f"{lead}. {lost}:", call), expected_bytes_gained=gain)
-    yield from (AdviceStep(text, role=StepPurpose.NOTE) for text in _notes(facts))
-    yield from note_if_alarm_is_not_stored(facts)
-    # For Pods, the rescue reads the probe itself.
-    if (
-        facts.unreachable_voters or facts.just_restarted_members or facts.is_stopped_members_file
-    ) and not facts.statefulset:
-        yield replace(_PROBE, role=StepPurpose.DETAIL) if facts.is_stopped_members_file else _PROBE
-    if not learners_can_shrink:
-        yield from shrink_learner_steps(facts, learners)
-        again = "NOSPACE stays armed until that is done. Then:"
-        yield facts.step(again, call)
+    if facts.is_kubernetes:
+        return "Only old revisions are lost"
+    return "Current values stay, but old revisions can no longer be read"
+
+
+def _liveness_probe_hint(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
+    """Yield the hint that a liveness probe may kill members, if any is stopped or has just restarted."""
+    if facts.statefulset:
+        return  # For Pods, the rescue reads the probe itself.
     if facts.is_stopped_members_file:
-        yield AdviceStep("If you have started a plain etcd, stop it. Then start the application.")
-    yield from rescue_with_brake_steps(facts, flood, rescue=call) if flood else ()
+        yield replace(_PROBE, role=StepPurpose.DETAIL)
+    elif facts.unreachable_voters or facts.just_restarted_members:
+        yield _PROBE
 
 
 def note_if_alarm_is_not_stored(facts: DiagnosisFacts) -> Iterator[AdviceStep]:

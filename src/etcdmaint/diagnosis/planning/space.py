@@ -1,24 +1,11 @@
-"""Builds the finding that etcd is full, or soon will be. Pure.
+"""Builds the finding that etcd is full, or soon will be. Does no I/O.
 
-`conclusions.py` calls `space_findings`. This file chooses the state and the summary. What takes the
-space decides what helps: `planning/causes.py` finds the cause, and `planning/space_steps.py` the steps.
+At its quota, etcd arms the alarm NOSPACE and refuses writes. This file decides how close the fullest member is
+to that, and words the summary. The cause comes from `causes.py`, and most steps from `space_steps.py`.
 
-A *rescue* compacts, defragments, and disarms the alarm NOSPACE. *Quota protection* compacts early, and rescues
-by itself. A *flood* is a stream of new objects that fills etcd.
-
-The rules ask a `SpaceAnalysis` of the fullest member:
-
-- `armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota.
-- `seconds_left`: until etcd may be full; infinite if that is not expected. `facts.seconds_until_full` is set
-  only if that time is certain enough to state, and `facts.forecast_basis` names its source.
-- `history_is_filling_etcd`: etcd would last much longer without the old revisions (*history*) of the
-  present writes.
-- `growth_has_just_begun`: etcd is under a tenth full, with over an hour left, and only seconds of
-  writes suggest a risk.
-
-`facts.is_stopped_members_file` means that a stopped member's own file was read. `facts.protection_is_on_hold`
-means that quota protection is *on hold*: it leaves NOSPACE armed, because the members have no room for
-more raft log.
+`space_findings` first looks for a snapshot download that keeps etcd from reusing pages, because ending it is a
+different cure. In the usual case, `_contents_finding` reports the worst that applies: NOSPACE is armed, a limit
+is near, or the file grows towards one.
 """
 
 from __future__ import annotations
@@ -26,6 +13,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import replace
+from fractions import Fraction
 
 from etcdmaint.diagnosis.analysis import snapshots, volume
 from etcdmaint.diagnosis.analysis.quotas import comparable_quota
@@ -44,6 +32,8 @@ from etcdmaint.storage.account import OLD, UNEXPLAINED
 _ON_HOLD = (
     " Quota protection has left etcd to a person, because the members cannot bear more raft log."
 )
+# Unexplained bytes or old revisions are blamed only above this share of dbSizeInUse or of the quota.
+_BLAMED_SHARE = Fraction(1, 4)
 
 
 def space_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
@@ -55,13 +45,15 @@ def space_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     if (member := facts.fullest) is None or (facts.file and facts.file.is_removed):
         return
     space = SpaceAnalysis(facts, member)
-    by_snapshot = _snapshot_finding(space)
-    yield from snapshots.snapshot_findings(facts, excluded=member if by_snapshot else None)
-    at_rest = not space.is_nearly_full and space.seconds_left == math.inf and not facts.alarms
-    if at_rest and (crowded := volume.other_files_finding(facts)):
-        yield crowded
+    snapshot_finding = _snapshot_finding(space)
+    yield from snapshots.snapshot_findings(facts, excluded=member if snapshot_finding else None)
+    has_lasting_room = (
+        not space.is_nearly_full and space.seconds_left == math.inf and not facts.alarms
+    )
+    if has_lasting_room and (volume_finding := volume.other_files_finding(facts)):
+        yield volume_finding
     elif (
-        finding := by_snapshot
+        finding := snapshot_finding
         or writers.absorbed_history_finding(facts, member)
         or _contents_finding(space)
     ):
@@ -75,20 +67,23 @@ def _describe_sizes(space: SpaceAnalysis) -> str:
     )
 
 
-def _refuses_writes(space: SpaceAnalysis) -> str:
+def _describe_nospace(space: SpaceAnalysis) -> str:
     """Return the summary under NOSPACE. It says "full" only if that is known: an alarm can be outdated."""
     facts = space.facts
     is_full = not space.all_have_room and all(each.quota for each in facts.members_with_sizes)
     why = facts.describe_alarm(AlarmKind.NOSPACE)
     if facts.is_stopped_members_file and AlarmKind.NOSPACE not in space.member.alarms:
         why = "its file is at its quota, where a write arms NOSPACE"
-    refuses = f"etcd {'is full, and ' * is_full}takes no writes: {why}."
+    refuses = (
+        f"etcd is full, and takes no writes: {why}." if is_full else f"etcd takes no writes: {why}."
+    )
     if facts.is_stopped_members_file and facts.file and len(facts.file.members) > 1:
         # The other members may have been healed since.
         refuses = f"According to this member's file, {refuses}"
     if installer := host_steps.exiting_server(space):
         refuses += f" {installer.name} does not start on a full etcd."
-    return f"{refuses} {_describe_sizes(space)}{_ON_HOLD * facts.protection_is_on_hold}"
+    on_hold = _ON_HOLD if facts.protection_is_on_hold else ""
+    return f"{refuses} {_describe_sizes(space)}{on_hold}"
 
 
 def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
@@ -99,23 +94,25 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
     facts = space.facts
     member = space.member
     parts = space.bytes_by_part
-    limit = NEARLY_FULL_SHARE * (
-        comparable_quota(member.quota) or space.nospace_armed * space.db_size
-    )
+    quota = comparable_quota(member.quota)
+    if not quota and space.nospace_armed:
+        # The quota is not known, but the alarm shows that the file has reached it.
+        quota = space.db_size
+    nearly_full_bytes = NEARLY_FULL_SHARE * quota
     in_use = member.db_size_in_use or 0
     # The bytes in use that another member does not need for the same data.
     surplus = parts.get(SURPLUS, 0)
     # Without a second member to compare with, pinned pages look like any others that no key explains.
-    alone = (
+    suspects_unexplained_bytes = (
         len(facts.members_with_sizes) == 1
         and facts.history_bytes is not None
-        and 4 * parts[UNEXPLAINED] > in_use
+        and parts[UNEXPLAINED] > _BLAMED_SHARE * in_use
     )
-    pinned_bytes = parts[UNEXPLAINED] if alone else surplus
-    if (
-        member not in snapshots.members_with_snapshot(facts)
-        or not in_use - pinned_bytes <= limit < in_use
-    ):
+    pinned_bytes = parts[UNEXPLAINED] if suspects_unexplained_bytes else surplus
+    is_full_by_pinned_pages = (
+        in_use > nearly_full_bytes and in_use - pinned_bytes <= nearly_full_bytes
+    )
+    if member not in snapshots.members_with_snapshot(facts) or not is_full_by_pinned_pages:
         return None
     steps = snapshots.steps_to_end_snapshot(facts, member)
     cause = f"{'' if surplus else 'probably that '}{snapshots.describe_snapshot(facts, member)}."
@@ -124,7 +121,7 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
             facts, facts.most_history_groups if facts.protection_is_on_hold else ()
         )
         steps = (*steps, *stop, *rescue_steps(facts, None))
-        return Finding(FindingLevel.READ_ONLY, _refuses_writes(space), cause, steps=steps)
+        return Finding(FindingLevel.READ_ONLY, _describe_nospace(space), cause, steps=steps)
     # The end of the snapshot frees its pages, and makes no more room than that for new keys.
     if (
         space.writers_must_stop
@@ -143,10 +140,10 @@ def _contents_finding(space: SpaceAnalysis) -> Finding | None:
     """Return the finding that blames the file's contents or the writers; None if there is no risk."""
     if space.nospace_armed:
         state = FindingLevel.READ_ONLY
-        summary = _refuses_writes(space)
-    elif summary := _near_a_limit(space):
+        summary = _describe_nospace(space)
+    elif summary := _describe_near_limit(space):
         state = FindingLevel.AT_RISK
-    elif growing := _growing(space):
+    elif growing := _judge_growth(space):
         state, summary = growing
     else:
         return None
@@ -163,7 +160,7 @@ def _contents_finding(space: SpaceAnalysis) -> Finding | None:
     return Finding(state, summary, cause.text, cause.evidence, steps)
 
 
-def _near_a_limit(space: SpaceAnalysis) -> str:
+def _describe_near_limit(space: SpaceAnalysis) -> str:
     """Return the summary for a file or a volume that is nearly full; "" if none is."""
     facts = space.facts
     deadline = _describe_deadline(space.facts)
@@ -185,10 +182,11 @@ def _near_a_limit(space: SpaceAnalysis) -> str:
     return f"etcd is nearly full. {figures}" if space.is_nearly_full else ""
 
 
-def _growing(space: SpaceAnalysis) -> tuple[FindingLevel, str] | None:
+def _judge_growth(space: SpaceAnalysis) -> tuple[FindingLevel, str] | None:
     """Return the state and the summary of a file that has room, and may lose it; None if nothing shows that."""
     facts = space.facts
     figures = _describe_sizes(space) + _describe_history(space)
+    # The operator watches for longer than a diagnosis, so it can see a flood of new objects that we missed.
     if facts.only_operator_sees_flood:
         return FindingLevel.AT_RISK, f"the operator sees live data fill etcd. {figures}"
     if deadline := _describe_deadline(facts):
@@ -206,16 +204,11 @@ def _growing(space: SpaceAnalysis) -> tuple[FindingLevel, str] | None:
             state,
             f"history may fill etcd. {figures} A few seconds do not show how much is kept.",
         )
-    # History probably takes over a quarter of the quota. It is certain if the counted part (OLD) does.
-    if (
-        facts.revisions_if_never_compacted
-        and 0 < (space.member.quota or 0) < 4 * space.history_bytes
-    ):
-        fills = (
-            "fills"
-            if (space.member.quota or 0) < 4 * space.bytes_by_part[OLD]
-            else "probably fills"
-        )
+    too_much_bytes = _BLAMED_SHARE * (space.member.quota or 0)
+    if facts.revisions_if_never_compacted and 0 < too_much_bytes < space.history_bytes:
+        # `history_bytes` may include a guess. Only the part OLD was counted.
+        is_certain = space.bytes_by_part[OLD] > too_much_bytes
+        fills = "fills" if is_certain else "probably fills"
         return (
             FindingLevel.AT_RISK,
             f"this etcd has never been compacted, and its history {fills} it. {figures}",
@@ -230,10 +223,10 @@ def _describe_deadline(facts: DiagnosisFacts) -> str:
 
 
 def _describe_history(space: SpaceAnalysis) -> str:
-    pace = space.facts.growth_rates
+    rates = space.facts.growth_rates
     return (
-        f" {pace.description}"
-        if pace and pace.history_bytes_per_second >= 1 and space.seconds_left < math.inf
+        f" {rates.description}"
+        if rates and rates.history_bytes_per_second >= 1 and space.seconds_left < math.inf
         else ""
     )
 

@@ -1,28 +1,13 @@
-"""Builds the steps of the finding on space: stop the writer, remove the cause, make room, prevent it. Pure.
+"""Chooses the steps for an etcd that is full or filling up. Does no I/O.
 
-`space.py` calls `steps_under_nospace` under the alarm NOSPACE, and `steps_while_writable` before it. The order
-in which a person sees the steps follows from their `StepPurpose`: a cure comes before a follow-up, and that
-before prevention. So most rules here only choose a role.
+Making room does not last while a client keeps filling etcd, but stopping a client can be an outage of its own.
+So most rules here decide what cannot wait. That step gets the role CURE and leads the plan, and the others
+become a FOLLOW_UP or PREVENTION.
 
-A *rescue* compacts, defragments, and disarms NOSPACE. A *flood* is a stream of new objects that fills etcd, and
-a *brake* makes the API server deny them for a while. *Quota protection* compacts early, and rescues by itself.
-
-`facts.protection_is_on_hold` means that quota protection is *on hold*: it leaves NOSPACE armed, because more
-writes would add more raft log than the members have disk or memory for.
-
-The rules ask a `SpaceAnalysis` of the fullest member:
-
-- `seconds_left`: until etcd is full; infinite if that is not expected. `history_is_filling_etcd`: it
-  would last much longer without the old revisions (the *history*) that the present writes leave.
-- `writers_must_stop`: the watched writes fill etcd so soon that they must stop.
-  `facts.most_written_groups` has their groups.
-- `reported_flood_groups`: the source of a flood that the operator sees.
-  `facts.only_operator_sees_flood`: only the operator sees it.
-- `excess_live_group`: the largest group of objects, if there is certainly too much live data.
-- `reclaiming_suffices`: a compaction and a defragmentation make enough room.
-
-`facts.growth_rates` has the growth rates, and `facts.seconds_until_full` the time left if it is certain enough
-to state.
+There are two entry points. `steps_under_nospace` builds on `etcdmaint rescue`, which compacts, defragments and
+disarms the alarm. `steps_while_writable` stops the writer, removes the cause, gives space back, and shortens
+the history (the old revisions). Its parts choose their steps separately, so the `_with_...` functions at the
+end correct the whole list: one raise of the quota at most, a cure if possible, and a warning if in doubt.
 """
 
 from __future__ import annotations
@@ -60,7 +45,8 @@ _STOP_REPORTED = AdviceStep(
     "Stop the client that creates what the operator reports, or etcd fills up.",
     effect=StepEffect.STOPS_WRITER,
 )
-_SHORT_SECONDS = 60
+# A burst that has left less history than this many seconds of its writes has only just begun.
+_NEW_BURST_SECONDS = 60
 
 
 def steps_under_nospace(space: SpaceAnalysis, cause: SpaceCause) -> tuple[AdviceStep, ...]:
@@ -73,9 +59,10 @@ def steps_under_nospace(space: SpaceAnalysis, cause: SpaceCause) -> tuple[Advice
     # A member with a smaller quota gets that of the others instead.
     raises_quota &= len({each.quota for each in facts.members_with_sizes}) == 1
     facts_at_rescue = replace(facts, raised_quota=cures.larger_quota(facts) if raises_quota else 0)
-    # Live data alone nearly fills the quota, so the rescue may need a brake on the largest group.
-    too_large = space.live_data_exceeds(space.live_bytes_range.likely)
-    flood = facts.largest_groups[0] if facts.largest_groups and too_large else None
+    # Live data alone nearly fills the quota, so the rescue may need a brake, which makes the API server
+    # deny new objects of the largest group.
+    has_too_much_live_data = space.live_data_exceeds(space.live_bytes_range.likely)
+    flood = facts.largest_groups[0] if facts.largest_groups and has_too_much_live_data else None
     steps += rescue_steps(
         facts_at_rescue,
         flood,
@@ -83,12 +70,14 @@ def steps_under_nospace(space: SpaceAnalysis, cause: SpaceCause) -> tuple[Advice
     )
     # etcd compacts under NOSPACE too, and the history that has filled it is then free pages.
     # So history is blamed if both together take over a quarter of the file.
-    was_history = (
+    history_has_filled_it = (
         space.is_nearly_full
         and 4 * (space.history_bytes + space.bytes_by_part[FREE]) > space.db_size
     )
     # No retention shortens the raft log.
-    if was_history and not (too_large or facts.protection_is_on_hold or space.has_smaller_quota):
+    if history_has_filled_it and not (
+        has_too_much_live_data or facts.protection_is_on_hold or space.has_smaller_quota
+    ):
         steps += cures.history_steps(facts, is_pressing=True)
     steps += _pruning(
         steps, space.reported_flood_groups or (cause.evidence if cause.part == LIVE else ())
@@ -99,7 +88,8 @@ def steps_under_nospace(space: SpaceAnalysis, cause: SpaceCause) -> tuple[Advice
 def _cause_steps_with_stop(space: SpaceAnalysis, cause: SpaceCause) -> list[AdviceStep]:
     """Return the cause's steps, with one that stops its writer before or after the rescue."""
     facts = space.facts
-    # On hold, the problem is the raft log. It comes from values that were written again and again.
+    # Quota protection, the service that rescues etcd automatically, goes on hold if the members have no room
+    # for more raft log. That log comes from values that were written again and again, so blame their writers.
     culprits = (
         facts.most_history_groups
         if facts.protection_is_on_hold and not space.excess_live_group
@@ -142,9 +132,9 @@ def steps_while_writable(
     If writes were seen and it is not urgent, they usually begin with a check whether those are only a burst.
     """
     facts = space.facts
-    is_lossless = defragmentation_suffices(space)
+    defrag_suffices = defragmentation_suffices(space)
     # Someone chose this retention, and history no longer grows. So only a larger quota is advised.
-    if space.history_has_leveled_off and not (space.has_smaller_quota or is_lossless):
+    if space.history_has_leveled_off and not (space.has_smaller_quota or defrag_suffices):
         condition = "If it stays this full, and its clients need this much history"
         return (
             cures.raise_quota_step(
@@ -154,7 +144,7 @@ def steps_while_writable(
     prevention = list(_prevention_steps(space, cause))
     stop = list(_stop_writers(space, cause, prevention, is_urgent=is_urgent))
     # The writer cannot wait for a restart or a deletion, and a defragmentation costs less than either.
-    cause_can_wait = is_lossless or any(each.role is StepPurpose.CURE for each in stop)
+    cause_can_wait = defrag_suffices or any(each.role is StepPurpose.CURE for each in stop)
     cause_steps = (
         each.as_role(StepPurpose.FOLLOW_UP)
         if cause_can_wait and each.role is StepPurpose.CURE
@@ -168,7 +158,7 @@ def steps_while_writable(
     )
     cure = (
         [*reclaiming, *flatten_steps(cause_steps)]
-        if is_lossless
+        if defrag_suffices
         else [*flatten_steps(cause_steps), *reclaiming]
     )
     steps = [*stop, *cure, *prevention]
@@ -184,7 +174,7 @@ def steps_while_writable(
         steps.append(AdviceStep(text, command, role=StepPurpose.DETAIL, effect=StepEffect.MEASURES))
     steps += _more_room(space, steps, is_urgent=is_urgent)
     if not is_urgent:
-        return _with_one_raise([_IS_IT_A_BURST] * facts.saw_writes + steps)
+        return _with_one_raise([_IS_IT_A_BURST, *steps] if facts.saw_writes else steps)
     return _with_doubts(space, _with_a_cure(_with_one_raise(steps)))
 
 
@@ -206,43 +196,45 @@ def _stop_writers(
     """Yield the steps that stop whoever fills etcd. They are a cure only if they cannot wait."""
     facts = space.facts
     # The writer can wait if a nearly full file can shrink, and at least an hour is left.
-    role = StepPurpose.FOLLOW_UP if space.writer_can_wait else StepPurpose.CURE
-    is_flooded = space.writers_must_stop and not writers.are_deletions(facts.most_written_groups)
+    default_role = StepPurpose.FOLLOW_UP if space.writer_can_wait else StepPurpose.CURE
+    writes_fill_etcd = space.writers_must_stop and not writers.are_deletions(
+        facts.most_written_groups
+    )
     if not is_urgent:
-        yield from (
-            [writers.stop_writer_step(facts, facts.most_written_groups, StepPurpose.DETAIL)]
-            if is_flooded
-            else ()
-        )
+        if writes_fill_etcd:
+            yield writers.stop_writer_step(facts, facts.most_written_groups, StepPurpose.DETAIL)
     elif facts.only_operator_sees_flood:
-        # The operator has watched for longer than these seconds, which may show only other writers.
-        as_reported = replace(
-            facts, most_written_groups=space.reported_flood_groups, writes_are_mostly_updates=False
-        )
-        yield from (
-            stop_and_brake_steps(as_reported, StepPurpose.CURE)
-            if space.reported_flood_groups
-            else [_STOP_REPORTED]
-        )
-        yield from (
-            _stop_history(space, prevention) if is_flooded and space.history_is_filling_etcd else ()
-        )
-    elif is_flooded and space.history_is_filling_etcd:
+        # The operator reports a flood of new objects. It has watched for longer than our few seconds, which may
+        # show only other writers, so word the steps as if we had seen the writer that it reports.
+        if space.reported_flood_groups:
+            as_reported = replace(
+                facts,
+                most_written_groups=space.reported_flood_groups,
+                writes_are_mostly_updates=False,
+            )
+            yield from stop_and_brake_steps(as_reported, StepPurpose.CURE)
+        else:
+            yield _STOP_REPORTED
+        if writes_fill_etcd and space.history_is_filling_etcd:
+            yield from _stop_history(space, prevention)
+    elif writes_fill_etcd and space.history_is_filling_etcd:
         yield from _stop_history(space, prevention)
-    elif is_flooded:
+    elif writes_fill_etcd:
         # With too much live data, any writer would fill the rest. An hour suffices to make room.
-        can_wait = (
+        room_comes_first = (
             space.excess_live_group
             and space.seconds_left >= HOUR
             and not writers.can_be_stopped(facts.most_written_groups)
         )
-        yield from stop_and_brake_steps(facts, StepPurpose.FOLLOW_UP if can_wait else role)
+        yield from stop_and_brake_steps(
+            facts, StepPurpose.FOLLOW_UP if room_comes_first else default_role
+        )
     elif cause.part == OLD and (written := _still_written(facts, cause.evidence)):
         yield writers.stop_writer_step(facts, written, StepPurpose.FOLLOW_UP)
     elif cause.part == LIVE and (adding := _adding_groups(space)):
         yield from stop_and_brake_steps(
             replace(facts, most_written_groups=adding),
-            role if facts.growth_rates else StepPurpose.CURE,
+            default_role if facts.growth_rates else StepPurpose.CURE,
         )
     elif cause.part == LIVE and submitters.may_runs_be_added(facts):
         yield writers.stop_writer_step(
@@ -287,22 +279,23 @@ def _adding_groups(space: SpaceAnalysis) -> tuple[ObjectGroup, ...]:
 def _stop_history(space: SpaceAnalysis, prevention: list[AdviceStep]) -> Iterator[AdviceStep]:
     """Return the steps that stop a writer of history. They come first if no other step gains enough time."""
     facts = space.facts
-    # That is ten minutes, the most history that kube-apiservers keep by default.
-    can_wait = space.seconds_left >= USUAL_HISTORY_SECONDS
-    if (
-        can_wait
-        and space.seconds_left_by_new_keys >= FORECAST_HORIZON_SECONDS
-        and any(StepEffect.LIMITS_HISTORY in each.effect for each in prevention)
-    ):
+    # kube-apiservers keep at most ten minutes of history by default.
+    outlasts_usual_history = space.seconds_left >= USUAL_HISTORY_SECONDS
+    new_keys_have_room = space.seconds_left_by_new_keys >= FORECAST_HORIZON_SECONDS
+    shortens_history = any(StepEffect.LIMITS_HISTORY in each.effect for each in prevention)
+    if outlasts_usual_history and new_keys_have_room and shortens_history:
         return stop_and_brake_steps(
             facts, StepPurpose.FOLLOW_UP, "unless history is kept shorter from now on."
         )
-    # A compaction gains the time that it takes to find a writer.
-    is_known = writers.can_be_stopped(facts.most_written_groups)
-    can_wait |= not is_known and 10 * compactable_bytes(space) > space.db_size
+    writer_is_known = writers.can_be_stopped(facts.most_written_groups)
+    # A compaction that frees over a tenth of the file gains the time that it takes to find the writer.
+    compaction_comes_first = not writer_is_known and 10 * compactable_bytes(space) > space.db_size
     # With too much live data, the history of any writer would fill the rest.
-    can_wait |= bool(space.excess_live_group) and (facts.seconds_until_full is None or not is_known)
-    role = StepPurpose.FOLLOW_UP if can_wait else StepPurpose.CURE
+    live_data_comes_first = bool(space.excess_live_group) and (
+        facts.seconds_until_full is None or not writer_is_known
+    )
+    stop_can_wait = outlasts_usual_history or compaction_comes_first or live_data_comes_first
+    role = StepPurpose.FOLLOW_UP if stop_can_wait else StepPurpose.CURE
     return stop_and_brake_steps(
         facts, role, "or etcd may fill up." if facts.seconds_until_full is None else ""
     )
@@ -342,13 +335,11 @@ def _more_room(
     limits_history = space.history_is_filling_etcd and any(
         StepEffect.LIMITS_HISTORY in each.effect for each in steps
     )
-    if not (
-        space.reclaiming_suffices
-        or has_immediate_effect(steps, StepEffect.DELETES | StepEffect.RAISES_QUOTA)
-    ):
+    deletes_or_raises = has_immediate_effect(steps, StepEffect.DELETES | StepEffect.RAISES_QUOTA)
+    if not (space.reclaiming_suffices or deletes_or_raises):
         yield cures.raise_quota_step(facts, "To make room", StepPurpose.CURE)
     elif facts.growth_rates and space.seconds_left_by_new_keys < FORECAST_HORIZON_SECONDS:
-        # In a flood, twice the quota gains only minutes.
+        # If new keys fill a whole quota within an hour, doubling it gains less than that hour.
         is_futile = (
             stops_writer
             and facts.growth_rates.live_bytes_per_second * HOUR > (space.member.quota or 0) > 0
@@ -395,9 +386,9 @@ def _with_doubts(space: SpaceAnalysis, steps: tuple[AdviceStep, ...]) -> tuple[A
     A file or volume that is nearly full gets none, because it needs its cure in any case.
     """
     facts = space.facts
-    pace = space.facts.growth_rates
+    rates = space.facts.growth_rates
     if (
-        not (pace and steps)
+        not (rates and steps)
         or space.seconds_left == math.inf
         or facts.only_operator_sees_flood
         or space.is_nearly_full
@@ -406,14 +397,14 @@ def _with_doubts(space: SpaceAnalysis, steps: tuple[AdviceStep, ...]) -> tuple[A
         return steps
     if (
         facts.seconds_until_full is None
-        and pace.history_bytes_per_second >= 1
+        and rates.history_bytes_per_second >= 1
         and space.seconds_left_by_new_keys > FORECAST_HORIZON_SECONDS
     ):
         # The retention is not known, but the administrator knows the setting. History peaks at twice that, or
         # for etcd's own compactor at an hour more. With a margin: if 25 minutes fit, 10 minutes are safe.
         seconds_that_fit = (
-            pace.bytes_until_full + pace.history_bytes
-        ) // pace.history_bytes_per_second
+            rates.bytes_until_full + rates.history_bytes
+        ) // rates.history_bytes_per_second
         safe_setting = rough_duration(
             max(
                 seconds_that_fit // 2.5,
@@ -425,13 +416,15 @@ def _with_doubts(space: SpaceAnalysis, steps: tuple[AdviceStep, ...]) -> tuple[A
         if facts.is_kubernetes:
             setting = "the API servers' --etcd-compaction-interval"
         text = f"Skip these steps if {setting} is {safe_setting} or less, and not 0."
-        if not (facts.is_kubernetes or pace.retention.is_regular):
+        if not (facts.is_kubernetes or rates.retention.is_regular):
             text += " Also skip them if a job or revision mode (every 5m) drops nearly all history that often."
         return (AdviceStep(text, role=StepPurpose.WARNING), *steps)
-    is_a_handful = 0 < facts.writes_per_second < 1  # Too few were seen to give a rate.
-    is_new = pace.is_burst and pace.history_bytes < _SHORT_SECONDS * pace.history_bytes_per_second
+    saw_too_few_writes = 0 < facts.writes_per_second < 1  # Too few were seen to give a rate.
+    burst_has_just_begun = (
+        rates.is_burst and rates.history_bytes < _NEW_BURST_SECONDS * rates.history_bytes_per_second
+    )
     if (
-        is_a_handful or is_new or space.seconds_left >= HOUR
+        saw_too_few_writes or burst_has_just_begun or space.seconds_left >= HOUR
     ) and facts.forecast_basis != BASIS_OPERATOR_FORECAST:
         return (replace(_IS_IT_A_BURST, role=StepPurpose.WARNING), *steps)
     return steps

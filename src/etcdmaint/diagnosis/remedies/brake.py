@@ -1,18 +1,10 @@
-"""Advises a brake where new objects of one resource fill etcd.
+"""Advises `etcdmaint brake` where a client fills etcd with new objects of one resource.
 
-A *brake* makes the API server deny new objects for a while, by resource, namespace and writer (its *scope*). It
-needs etcdmaint's admission policy in the cluster. `measuring/examination.py` looks for that policy, and the
-modules of `planning/` add the steps. The `cause` is the group of objects that grows.
+A person who is paged often cannot stop that client. A brake makes the API server deny its new objects for a
+while, by means of an admission policy that has to be installed first. A brake that is too wide would deny the
+objects of healthy workloads, so `_scope_of` chooses its resource, namespace and writer, or advises none.
 
-`facts.has_brake_policy` says whether that policy is installed, and is None where no brake could be set. A scope
-that `lacks_user` would be too wide without the writer's user name, so its command has the placeholder USER.
-`scope.with_user_placeholder` puts that in. `scope.is_exempt` means that the policy never denies this resource
-or namespace.
-
-`command_builder.command_for_stored_cluster` words a command for the Kubernetes cluster that stores its objects
-in this etcd.
-`command_builder.identity` says whether the user's kubeconfig leads there.
-A step gets it as `kubeconfig_identity`, for a warning.
+Throughout, `cause` is the group of objects that grows. A workflow run is a run of Argo or Tekton.
 """
 
 from __future__ import annotations
@@ -38,6 +30,7 @@ if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
 _REPLACE_USER = " Replace USER with the writer's user name, which the audit log shows."
+_MAJORITY_PERCENT = 50
 
 
 async def has_brake_policy(member: MemberClient, keyspace: Keyspace) -> bool:
@@ -54,30 +47,36 @@ def brake_steps(facts: DiagnosisFacts, cause: ObjectGroup) -> Iterator[AdviceSte
     """Advise a brake on the cause while etcd takes writes, or say why none would help."""
     if (scope := _scope_of(facts, cause)) is None:
         return
-    is_written = any(each.resource == cause.resource for each in facts.most_written_groups[:1])
+    is_most_written = any(each.resource == cause.resource for each in facts.most_written_groups[:1])
     # The writes mostly replace values, and are not those of newly submitted workflow runs.
-    if facts.writes_are_mostly_updates and is_written and not are_runs_added(facts, cause):
+    if facts.writes_are_mostly_updates and is_most_written and not are_runs_added(facts, cause):
         yield AdviceStep(
             f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects.",
             role=StepPurpose.DETAIL,
         )
         return
-    route = facts.command_builder
+    commands = facts.command_builder
     if not facts.has_brake_policy:
         yield AdviceStep(
             "If you cannot stop the writer, install the admission policy for brakes:",
-            route.command_for_stored_cluster(*INSTALL_POLICY_COMMAND.split()),
+            commands.command_for_stored_cluster(*INSTALL_POLICY_COMMAND.split()),
             role=StepPurpose.ALTERNATIVE,
-            kubeconfig_identity=route.identity,
+            kubeconfig_identity=commands.identity,
         )
-    lead = "If you cannot stop the writer, deny" if facts.has_brake_policy else "Then deny"
     objects = _describe_denied(cause, scope)
-    text = f"{lead} {objects} for an hour.{_REPLACE_USER if scope.lacks_user else ''} Nothing is deleted:"
-    # With a `call`, `diagnose` runs the command's checks in advance, and warns if it would refuse to begin.
-    # That is possible only if the policy is installed.
-    call = AdvisedCall(AdvisedCommand.BRAKE, brake=scope) if facts.has_brake_policy else None
-    role = StepPurpose.ALTERNATIVE if call else StepPurpose.SEQUEL
-    command = route.command_for_stored_cluster(
+    user_hint = _REPLACE_USER if scope.lacks_user else ""
+    call: AdvisedCall | None
+    if facts.has_brake_policy:
+        text = f"If you cannot stop the writer, deny {objects} for an hour.{user_hint} Nothing is deleted:"
+        role = StepPurpose.ALTERNATIVE
+        # With a `call`, `diagnose` runs the command's checks in advance, and warns if it would refuse to begin.
+        call = AdvisedCall(AdvisedCommand.BRAKE, brake=scope)
+    else:
+        text = f"Then deny {objects} for an hour.{user_hint} Nothing is deleted:"
+        # It continues the installation above, and is dropped together with it.
+        role = StepPurpose.SEQUEL
+        call = None  # The checks need the policy.
+    command = commands.command_for_stored_cluster(
         "etcdmaint", "brake", scope.resource, *scope.with_user_placeholder.flags()
     )
     yield AdviceStep(
@@ -86,12 +85,12 @@ def brake_steps(facts: DiagnosisFacts, cause: ObjectGroup) -> Iterator[AdviceSte
         call,
         role=role,
         effect=StepEffect.STOPS_WRITER,
-        kubeconfig_identity=route.identity,
+        kubeconfig_identity=commands.identity,
     )
 
 
 def _describe_denied(cause: ObjectGroup, scope: BrakeScope) -> str:
-    if _run_scope(cause):
+    if _workflow_run_scope(cause):
         whose = f" that {scope.manager} creates" if scope.manager else ""
         return f"all new {scope.resource}{whose}{' in that namespace' if scope.namespace else ''}"
     if is_kubernetes_controller(cause):
@@ -99,7 +98,7 @@ def _describe_denied(cause: ObjectGroup, scope: BrakeScope) -> str:
     return "its new objects"
 
 
-def _run_scope(cause: ObjectGroup) -> BrakeScope | None:
+def _workflow_run_scope(cause: ObjectGroup) -> BrakeScope | None:
     """Return the scope that denies new workflow runs, if many of those are the cause; else None.
 
     A brake matches the manager that creates a run, and not the controller that writes it later.
@@ -121,10 +120,12 @@ def rescue_with_brake_steps(
         and (scope := _scope_of(facts, cause))
     ):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
+        if scope.lacks_user:
+            text += _REPLACE_USER
         call = replace(rescue, brake=scope)
         command = facts.command(call.verb, *call.run_flags)
         yield AdviceStep(
-            (text + _REPLACE_USER if scope.lacks_user else text)[:-1] + ":",
+            text.removesuffix(".") + ":",
             command,
             call,
             role=StepPurpose.FOLLOW_UP,
@@ -145,14 +146,20 @@ def _scope_of(facts: DiagnosisFacts, cause: ObjectGroup) -> BrakeScope | None:
         or "/" in cause.resource
         or cause.resource.startswith(("(", "-"))
     )
-    # `runaways_of`: a few existing workflow runs are the cause, which a brake on new runs does not stop.
-    if facts.has_brake_policy is None or not is_object or cause.percent <= 50 or runaways_of(cause):
+    # The policy was not looked for (None, as opposed to False) where no brake could be set.
+    if facts.has_brake_policy is None:
+        return None
+    if not is_object or cause.percent <= _MAJORITY_PERCENT:
+        return None
+    # A few existing workflow runs are the cause, so denying new runs does not help.
+    if runaways_of(cause):
         return None
     if cause.has_many_writers:  # A brake on all of them could stop the nodes.
         return None
-    scope = _run_scope(cause) or BrakeScope.for_writer(
+    scope = _workflow_run_scope(cause) or BrakeScope.for_writer(
         cause.resource, cause.namespace, cause.writer
     )
     # On a part of Kubernetes, a wider brake would deny the objects of every workload.
     is_wide = is_kubernetes_controller(cause) and (scope.lacks_user or not scope.namespace)
+    # The policy never denies an exempt resource or namespace.
     return None if scope.is_exempt or is_wide else scope

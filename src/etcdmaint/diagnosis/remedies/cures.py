@@ -1,19 +1,11 @@
-"""Advises settings that last: a retention, a quota, quota protection and a defragmentation policy. Pure.
+"""Advises the settings that keep etcd from filling up again, with figures for this etcd. Does no I/O.
 
-The figures are computed for this etcd, and the findings on space, compaction and fragmentation use the steps.
-The *retention* is the interval at which old revisions (the *history*) are compacted. *Quota protection* is
-etcdmaint's service that compacts early, and rescues a full etcd.
+A compaction or a defragmentation makes room only once. Old revisions (the history) pile up again unless the
+retention, the interval between compactions, is short enough for the write rate and the quota.
 
-No setting is advised where it is known to be on already, and no retention that is longer than the present one.
-
-`facts.growth_rates` has the measured growth: `live_bytes_per_second` and `history_bytes_per_second` in bytes a
-second, and `retention`, the range of seconds of history that etcd keeps at its peak. `retention.is_regular`
-means that compactions show an interval, and `is_burst` that the writes have recently risen to over three times
-their mean. `facts.file` is set if a database file was read instead of a running etcd, and
-`facts.members_with_sizes` are the members that have reported their sizes.
-
-`db_sizes_and_quotas` gives each member's file size and quota, where known. `shared_quota` is the largest of
-those quotas that is plausible. An *installer* is what has set etcd up on its host, such as RKE2.
+The file first works out the retention that fits and advises it (`history_steps`). Then come the steps that
+raise the quota, that turn on quota protection (etcdmaint's service that compacts early and rescues a full
+etcd), and that schedule defragmentations. No setting is advised where it is known to be on already.
 """
 
 from __future__ import annotations
@@ -46,12 +38,22 @@ _CONFIG_FILE = (
     "With --config-file, etcd ignores flags: change that file instead. If an ETCD_ variable has the setting, "
     "change the variable: with both, etcd does not start."
 )
-_RETENTIONS = (MIN_CRITICAL_HISTORY_SECONDS, 15, 20, 30, 45, 60, 120, 180, USUAL_COMPACTION_SECONDS)
+_RETENTION_CHOICES_SECONDS = (
+    MIN_CRITICAL_HISTORY_SECONDS,
+    15,
+    20,
+    30,
+    45,
+    60,
+    120,
+    180,
+    USUAL_COMPACTION_SECONDS,
+)
 # History peaks at two intervals. The third is for the compaction itself, and for a rate that varies.
-_INTERVALS = 3
+_INTERVALS_OF_HISTORY = 3
 _RAISES = StepEffect.RAISES_QUOTA | StepEffect.RECONFIGURES
 _HOW_TO_RAISE = "(docs/how-to/raise-the-quota.md)"
-_PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
+_ENABLE_PROTECTION_PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
 
 
 def where_flags_are(installer: EtcdInstaller | None) -> str:
@@ -75,14 +77,14 @@ def _prevention(text: str, effect: StepEffect = StepEffect.LIMITS_HISTORY) -> Ad
     return AdviceStep(text, role=StepPurpose.PREVENTION, effect=effect)
 
 
-def _history_rate(facts: DiagnosisFacts) -> float:
+def _history_bytes_per_second(facts: DiagnosisFacts) -> float:
     """Return the bytes of history a second. In a pause or a burst, take the mean since the member's start."""
-    if (pace := facts.growth_rates) is None:
+    if (rates := facts.growth_rates) is None:
         return 0.0
     return (
-        pace.history_bytes_per_second
-        if pace.history_bytes_per_second and not pace.is_burst
-        else pace.mean_bytes_per_second
+        rates.history_bytes_per_second
+        if rates.history_bytes_per_second and not rates.is_burst
+        else rates.mean_bytes_per_second
     )
 
 
@@ -113,14 +115,26 @@ def _advised_retention(facts: DiagnosisFacts) -> float:
 
 
 def _fitting_retention(facts: DiagnosisFacts) -> float:
-    """Return the longest of the usual retentions whose history fits, else the shortest, in seconds."""
+    """Return the longest of the usual retentions whose history fits, else the shortest, in seconds.
+
+    For example, a limit of 1,000 MB with 200 MB of live data leaves 600 MB for history. At 3 MB a second that
+    lasts 200 seconds, which has to cover three intervals, so the retention is 60 seconds.
+    """
     size = _size_limit(facts)
     live = _live_bytes(facts)
     # History may fill etcd up to 80 %. With much live data, it may take half of what is left.
-    fits = seconds_that_fit(
-        max(float(NEARLY_FULL_SHARE * size) - live, (size - live) / 2), _history_rate(facts)
+    seconds_of_room = seconds_that_fit(
+        max(float(NEARLY_FULL_SHARE * size) - live, (size - live) / 2),
+        _history_bytes_per_second(facts),
     )
-    return max((each for each in _RETENTIONS if _INTERVALS * each <= fits), default=_RETENTIONS[0])
+    return max(
+        (
+            each
+            for each in _RETENTION_CHOICES_SECONDS
+            if _INTERVALS_OF_HISTORY * each <= seconds_of_room
+        ),
+        default=_RETENTION_CHOICES_SECONDS[0],
+    )
 
 
 def _present_retention(facts: DiagnosisFacts) -> float:
@@ -131,13 +145,13 @@ def _present_retention(facts: DiagnosisFacts) -> float:
 def _needed_bytes(facts: DiagnosisFacts) -> float:
     """Return the bytes of the live data, and of the present writes' history at the retention that fits."""
     rate = (
-        _history_rate(facts)
+        _history_bytes_per_second(facts)
         if facts.growth_rates and facts.growth_rates.history_bytes_per_second
         else 0.0
     )
     return (
         _live_bytes(facts)
-        + _INTERVALS * min(_fitting_retention(facts), _present_retention(facts)) * rate
+        + _INTERVALS_OF_HISTORY * min(_fitting_retention(facts), _present_retention(facts)) * rate
     )
 
 
@@ -145,7 +159,7 @@ def regular_compaction_step(facts: DiagnosisFacts) -> AdviceStep:
     """Return the step that has history compacted at an interval that fits: by the API servers, or by etcd."""
     retention = _advised_retention(facts)
     interval = format_duration(retention)
-    rate = _history_rate(facts) if retention == _fitting_retention(facts) else 0.0
+    rate = _history_bytes_per_second(facts) if retention == _fitting_retention(facts) else 0.0
     mean = (
         ", the mean since etcd started"
         if facts.growth_rates and facts.growth_rates.history_bytes_per_second != rate
@@ -159,8 +173,8 @@ def regular_compaction_step(facts: DiagnosisFacts) -> AdviceStep:
     )
     explanation += f" {lost} that are further behind must list again."
     # The present setting is never certain: a full or idle etcd skips compactions, and a mean outlives a change.
-    guard = "have this or less already (0 means never),"
-    lead = f"Keep history short. Unless they {guard}"
+    already_short = "have this or less already (0 means never),"
+    lead = f"Keep history short. Unless they {already_short}"
     if facts.is_kubernetes:
         if retention < MIN_KUBERNETES_COMPACTION_INTERVAL and (
             facts.connection or facts.has_operator
@@ -171,7 +185,7 @@ def regular_compaction_step(facts: DiagnosisFacts) -> AdviceStep:
         )
     # The keys could not be counted, so this may be Kubernetes' etcd all the same.
     if facts.live_bytes is None:
-        lead = f"Unless kube-apiserver compacts this etcd, or the members {guard}"
+        lead = f"Unless kube-apiserver compacts this etcd, or the members {already_short}"
     return _prevention(
         f"{lead} restart the members one at a time with --auto-compaction-mode=periodic and "
         f"--auto-compaction-retention={interval}.{explanation}",
@@ -186,12 +200,15 @@ def history_steps(facts: DiagnosisFacts, *, is_pressing: bool) -> Iterator[Advic
     this order: a shorter retention, a larger quota, quota protection, and a new diagnosis after the rescue. If
     a volume is the limit, the step that enlarges it replaces the last three.
     """
-    pace = facts.growth_rates
+    rates = facts.growth_rates
     retention = _advised_retention(facts)
     present = _present_retention(facts)
-    burst = bool(pace and pace.is_burst)
-    # A new retention takes a restart, so it must be over a quarter shorter. It would also outlast a burst.
-    if 4 * retention < 3 * present and not (burst and pace and pace.retention.is_regular):
+    burst = bool(rates and rates.is_burst)
+    # A new retention takes a restart, so it must be over a quarter shorter.
+    is_worth_a_restart = 4 * retention < 3 * present
+    # If etcd is compacted regularly already, a burst of writes is no reason for a lasting change.
+    is_only_a_burst = burst and rates is not None and rates.retention.is_regular
+    if is_worth_a_restart and not is_only_a_burst:
         yield regular_compaction_step(facts)
     # Quota protection acts near the quota, which a smaller volume never reaches.
     if enlarge := volume.enlarge_volume_instead_of_quota(
@@ -200,14 +217,14 @@ def history_steps(facts: DiagnosisFacts, *, is_pressing: bool) -> Iterator[Advic
         yield enlarge
         return
     if (
-        pace
-        and pace.history_bytes_per_second
+        rates
+        and rates.history_bytes_per_second
         and _needed_bytes(facts) > NEARLY_FULL_SHARE * _size_limit(facts)
     ):
         yield raise_quota_step(facts, "If the writes must go on", StepPurpose.PREVENTION)
-    relies_on_protection = facts.has_quota_protection is None and retention > _fitting_retention(
-        facts
-    )
+    # None means that quota protection has run here once, and may have ended since.
+    protection_is_uncertain = facts.has_quota_protection is None
+    relies_on_protection = protection_is_uncertain and retention > _fitting_retention(facts)
     if is_pressing or burst or relies_on_protection:
         yield _protection(facts)
     if AlarmKind.NOSPACE in facts.alarms and not facts.file:
@@ -218,7 +235,7 @@ def history_steps(facts: DiagnosisFacts, *, is_pressing: bool) -> Iterator[Advic
         )
 
 
-def _only_volume_lacks(facts: DiagnosisFacts, history: int) -> bool:
+def _only_volume_is_too_small(facts: DiagnosisFacts, history: int) -> bool:
     """Whether a volume ends first, and live data and so much history would have room in the quota."""
     # A quota that is not known counts as too small under NOSPACE, and otherwise as large enough.
     unknown = 0 if AlarmKind.NOSPACE in facts.alarms else math.inf
@@ -257,11 +274,13 @@ def raise_quota_step(
 
     Its text begins with `condition`, such as "To make room". So many bytes of `history` are to be kept.
     """
-    if _only_volume_lacks(facts, history) and (
+    if _only_volume_is_too_small(facts, history) and (
         enlarge := volume.enlarge_volume_instead_of_quota(facts, condition, role)
     ):
         return enlarge
     if not (size := larger_quota(facts)):
+        # The quota is not known, so the person has to compare. For example: "To make room, and 1.7Gi is over
+        # 80% of the members' quota, double their --quota-backend-bytes".
         live = "it" if facts.live_bytes is None else format_size(_live_bytes(facts))
         return AdviceStep(
             f"{condition}, and {live} is over 80% of the members' quota, double their "
@@ -282,10 +301,8 @@ def raise_quota_step(
     if size > LARGEST_QUOTA:
         text += " etcd warns of a quota above 8Gi."
     if facts.growth_rates and facts.growth_rates.live_bytes_per_second:
-        gained = rough_duration(
-            60
-            * math.ceil((size - _size_limit(facts)) / facts.growth_rates.live_bytes_per_second / 60)
-        )
+        seconds_gained = (size - _size_limit(facts)) / facts.growth_rates.live_bytes_per_second
+        gained = rough_duration(60 * math.ceil(seconds_gained / 60))
         text += f" While live data grows as it does now, that gains at most {gained}."
     return _setting_quota(facts, text, size, role)
 
@@ -354,7 +371,7 @@ def _protection(facts: DiagnosisFacts) -> AdviceStep:
             "--type",
             "merge",
             "--patch",
-            _PATCH,
+            _ENABLE_PROTECTION_PATCH,
         )
         return _prevention(
             f"{lead} Run `{facts.command_builder.command_for_host_cluster('kubectl', *patch)}`. {chart}{sizes}"

@@ -1,12 +1,11 @@
-"""Builds the steps that advise a defragmentation, with the flags that this etcd needs. Pure.
+"""Builds the steps that advise a defragmentation, with the flags that this etcd needs. Does no I/O.
 
-`defrag` normally transfers leadership before it defragments the leader. A new leader gives every lease its
-whole time again, so keys that would have expired, such as Events, pile up. `adapt_to_leader_transfer` changes
-the advice where the quota has no room for that.
+A printed command has to work as it is. So the first functions choose flags that select the members that must
+shrink, and handle learners, which etcd does not defragment.
 
-A `DefragRule` selects the members to defragment, by their sizes or names. The *due* members are those
-that should shrink. `facts.growth_rates` has the growth rates, and `retention`, the seconds of old
-revisions (*history*) that etcd keeps.
+The rest is about the leader. `defrag` normally transfers leadership before it defragments the leader. A new
+leader gives every lease its whole time again, so keys that would have expired, such as Events, pile up.
+`adapt_to_leader_transfer` changes the advice where the quota has no room for them.
 """
 
 from __future__ import annotations
@@ -115,11 +114,11 @@ def adapt_to_leader_transfer(
     if leader is None or step.call is None or len(facts.voters) == 1:
         return [step]
     decision = _transfer_decision(facts, leader, freed)
-    # No `reason` means no objection to a transfer. Otherwise `defrag` would transfer all the same
-    # (`move_leader`), defragment the leader in office (GO), or skip it.
-    if not decision.reason:
+    has_objection = bool(decision.reason)
+    if not has_objection:
         return [step]
     if decision.move_leader:
+        # `defrag` would transfer leadership despite the objection, so only warn.
         return [
             AdviceStep(
                 f"The file of {leader.name} cannot wait, but {decision.message}.",
@@ -128,8 +127,10 @@ def adapt_to_leader_transfer(
             step,
         ]
     if decision.verdict is Verdict.GO:
+        # `defrag` can do without a transfer, if a flag allows it to defragment the leader in office.
         why = AdviceStep(f"With the next command, {decision.message}.", role=StepPurpose.WARNING)
         return [why, _with_call(facts, step, replace(step.call, leader_may_stay=True))]
+    # `defrag` would skip the leader, so name only the followers in the command.
     followers = frozenset(each.name for each in due if each.role == "follower")
     why = AdviceStep(
         f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "
@@ -155,32 +156,34 @@ def _with_call(facts: DiagnosisFacts, step: AdviceStep, call: AdvisedCall) -> Ad
 
 def _transfer_decision(facts: DiagnosisFacts, leader: MemberReport, freed: int) -> RunCheckResult:
     """Return what `defrag`'s own check would decide about the leader, once so many bytes are `freed`."""
-    file = leader.db_size or 0
+    db_size = leader.db_size or 0
     in_use = max(0, (leader.db_size_in_use or 0) - freed)
-    sizes = MemberSizes(file, in_use, effective_quota(leader.quota or 0))
-    # `Pace.bytes_until_full` leaves out the free pages if the writes cannot use them.
-    is_fragmented = (
-        facts.growth_rates
-        and facts.growth_rates.bytes_until_full <= (sizes.quota or 0) - file
-        and not freed
+    sizes = MemberSizes(db_size, in_use, effective_quota(leader.quota or 0))
+    rates = facts.growth_rates
+    # If the forecast counts only the room beyond the end of the file, the writes cannot use its free pages.
+    # Unless a compaction frees others, the file then keeps growing for as long as the leader is skipped.
+    file_keeps_growing = (
+        rates and rates.bytes_until_full <= (sizes.quota or 0) - db_size and not freed
     )
-    coming_history = 0.0
-    if (pace := facts.growth_rates) and pace.retention.is_regular:
-        # With regular compactions, history still grows by this much until its peak.
-        coming_history = max(
-            0, pace.history_bytes_per_second * pace.retention.least - pace.history_bytes + freed
-        )
+    seconds_until_file_full = math.inf
+    if file_keeps_growing and facts.seconds_until_full is not None:
+        seconds_until_file_full = facts.seconds_until_full
+    # Old revisions take more room until the next regular compaction. `least` is the low end of the estimate
+    # of how many seconds of them etcd holds by then.
+    coming_history_bytes = 0.0
+    if rates and rates.retention.is_regular:
+        peak_history_bytes = rates.history_bytes_per_second * rates.retention.least
+        coming_history_bytes = max(0, peak_history_bytes - rates.history_bytes + freed)
     transfer = TransferInputs(
         # A person does not repeat a transfer as a schedule does.
         leases=facts.lease_sample and replace(facts.lease_sample, seconds_since_transfer=None),
-        seconds_until_file_full=facts.seconds_until_full
-        if is_fragmented and facts.seconds_until_full is not None
-        else math.inf,
+        seconds_until_file_full=seconds_until_file_full,
         may_stay=True,
-        bytes_until_next_compaction=coming_history,
+        bytes_until_next_compaction=coming_history_bytes,
         blocked_seconds=blocked_seconds(facts, leader, in_use),
     )
     rate = facts.bytes_per_second
+    # Ask as for a scheduled run, because only such a run skips the leader. A manual one would just warn.
     inputs = QuotaCheckInputs(
         name=leader.name, sizes=sizes, created_by_policy=True, written_bytes_per_second=rate
     )

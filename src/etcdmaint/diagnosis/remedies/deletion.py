@@ -1,15 +1,10 @@
-"""Advises how to make room for too much live data: by a deletion, or by a larger quota. Pure.
+"""Advises how to make room when current objects, and not old revisions, fill etcd. Does no I/O.
 
-`planning/causes.py` calls `steps_against_excess_live_data`. A *group* is an `ObjectGroup`: objects of one
-resource that take much space. Objects are *disposable* if deleting them is known to set nothing off. This file
-decides what comes first, and what a full etcd refuses. `purge_steps.py` words the deletion itself.
+No compaction helps then: either objects are deleted, or the quota is raised. A deletion cannot be undone, and
+under NOSPACE it may be refused, so `steps_against_excess_live_data` decides which of the two comes first.
 
-A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
-
-A group's `subgroup` is the subgroup with most of its bytes. Its objects may share an `owner`, or the
-`finished_phases` in which they have finished. `facts.undeletable` is set if the largest group waits for a
-finalizer, or has lost its CustomResourceDefinition.
-`facts.is_stopped_members_file` means that a stopped member's file was read.
+The functions after it handle objects that a plain deletion would leave, and name the settings that keep objects
+from piling up again. An ordinary deletion is worded in `purge_steps.py`.
 """
 
 from __future__ import annotations
@@ -29,7 +24,7 @@ from etcdmaint.purge.candidates.undeletable import Undeletable
 from etcdmaint.quantities import format_list
 
 # The API server marks these as being deleted: they have a grace period, or Kubernetes gives them a finalizer.
-_WRITTEN_FIRST = (
+_UPDATED_BEFORE_DELETION = (
     "pods",
     "namespaces",
     "persistentvolumes",
@@ -46,7 +41,7 @@ _EVENT_TTL = AdviceStep(
     "Events in an etcd of their own with --etcd-servers-overrides.",
     role=StepPurpose.PREVENTION,
 )
-_FINISHED_GO = {
+_CLEANUP_ADVICE_BY_RESOURCE = {
     "pods": "Have finished Pods deleted sooner: lower kube-controller-manager's "
     "--terminated-pod-gc-threshold (12500 by default, and 0 keeps all).",
     "jobs": "Have finished Jobs and their Pods deleted sooner: give new Jobs a short "
@@ -70,8 +65,8 @@ def why_nospace_blocks_deletion(facts: DiagnosisFacts, group: ObjectGroup) -> st
         ):
             return f"etcd {version} refuses to delete objects under NOSPACE."
     first = groups_to_purge(facts, group)[0]
-    # With a `prefix_in_etcd`, the purge deletes them in etcd itself, which writes nothing first.
-    if plural_of(first) not in _WRITTEN_FIRST or prefix_in_etcd(facts, group):
+    # If there is a key prefix, `etcdmaint purge` deletes them directly in etcd, which writes nothing first.
+    if plural_of(first) not in _UPDATED_BEFORE_DELETION or prefix_in_etcd(facts, group):
         return ""
     return f"The {first.resource} cannot be deleted under NOSPACE: each is written again first."
 
@@ -93,45 +88,55 @@ def steps_against_excess_live_data(
 ) -> list[AdviceStep]:
     """Return the steps for the group `excess`: a larger quota, a deletion, and what prevents a repeat.
 
-    The first step has the `role`. A purge comes first only if the `needed` bytes are disposable.
+    The first step has the `role`. The deletion comes first if it is harmless and possible now, and frees the
+    `needed` bytes. Otherwise the larger quota does.
     """
-    armed = AlarmKind.NOSPACE in facts.alarms
+    nospace_armed = AlarmKind.NOSPACE in facts.alarms
+    # This is set if the objects wait for a finalizer, or have lost their CustomResourceDefinition.
     undeletable = facts.undeletable
-    prevention = certificate_request_limit_steps(facts, excess) or _lasting(excess)
-    if (why := why_nospace_blocks_deletion(facts, excess)) or (
-        armed and facts.is_stopped_members_file
-    ):
+    prevention = certificate_request_limit_steps(facts, excess) or _prevention_steps(excess)
+
+    # Nothing can be deleted yet, so the deletion follows the larger quota and the rescue that ends NOSPACE.
+    obstacle = why_nospace_blocks_deletion(facts, excess)
+    if obstacle or (nospace_armed and facts.is_stopped_members_file):
         when = (
-            "To keep all data" if facts.is_stopped_members_file else f"{why} To make room for that"
+            "To keep all data"
+            if facts.is_stopped_members_file
+            else f"{obstacle} To make room for that"
         )
         later = (
-            _release(facts, excess, undeletable, StepPurpose.FOLLOW_UP)
+            _undeletable_object_steps(facts, excess, undeletable, StepPurpose.FOLLOW_UP)
             if undeletable
             else _after_rescue(facts, excess, needed)
         )
         return [cures.raise_quota_step(facts, when, role), *later, *prevention]
-    if undeletable and not armed:
-        raise_quota = cures.raise_quota_step(facts, "To gain time", StepPurpose.ALTERNATIVE)
-        harmless, *lossy = _release(facts, excess, undeletable, role)
-        return [harmless, raise_quota, *lossy]
-    other = StepPurpose.ALTERNATIVE
+
+    alternative = StepPurpose.ALTERNATIVE
+    if undeletable and not nospace_armed:
+        # Repairing the controller or the definition loses nothing, so removal by force is offered last.
+        raise_quota = cures.raise_quota_step(facts, "To gain time", alternative)
+        repair, *forced_removal = _undeletable_object_steps(facts, excess, undeletable, role)
+        return [repair, raise_quota, *forced_removal]
+    if undeletable:
+        removal = _undeletable_object_steps(facts, excess, undeletable, alternative)
+        return [cures.raise_quota_step(facts, "To keep all data", role), *removal, *prevention]
+
     # To delete an object with a finalizer is a write at first, which NOSPACE refuses.
-    must_wait = armed and excess.may_have_finalizers and plural_of(excess) != "events"
-    # Without its old revisions, a Helm release cannot be rolled back. So a larger quota comes first.
-    if is_disposable(facts, excess, needed) and not (
-        undeletable or must_wait or excess.are_helm_release_secrets
-    ):
-        steps = deletion_steps(facts, excess, role, needed)
-        return [*steps, cures.raise_quota_step(facts, "To keep all data", other), *prevention]
-    deletion = (
-        _release(facts, excess, undeletable, other)
-        if undeletable
-        else deletion_steps(facts, excess, other, needed)
-    )
+    may_be_refused = nospace_armed and excess.may_have_finalizers and plural_of(excess) != "events"
+    # Without its old revisions, a Helm release cannot be rolled back.
+    loses_rollbacks = excess.are_helm_release_secrets
+    if is_disposable(facts, excess, needed) and not (may_be_refused or loses_rollbacks):
+        deletion = deletion_steps(facts, excess, role, needed)
+        return [
+            *deletion,
+            cures.raise_quota_step(facts, "To keep all data", alternative),
+            *prevention,
+        ]
+    deletion = deletion_steps(facts, excess, alternative, needed)
     return [cures.raise_quota_step(facts, "To keep all data", role), *deletion, *prevention]
 
 
-def _release(
+def _undeletable_object_steps(
     facts: DiagnosisFacts, group: ObjectGroup, undeletable: Undeletable, role: StepPurpose
 ) -> Iterator[AdviceStep]:
     """Yield the steps that remove objects which a plain deletion through the API server would leave.
@@ -168,15 +173,15 @@ def _release(
         expected_bytes_gained=gain,
     )
     namespace = f"--namespace={group.namespace or 'NAMESPACE'}"
-    route = facts.command_builder.for_resource(group.resource)
-    patch = route.command_for_stored_cluster(
+    commands = facts.command_builder.for_resource(group.resource)
+    patch = commands.command_for_stored_cluster(
         "kubectl", "patch", resource, "NAME", namespace, "--type=merge", "--patch", _NO_FINALIZERS
     )
     yield AdviceStep(
         f"If that controller is gone for good, patch the {resource} that have a metadata.deletionTimestamp. "
         "This removes all their finalizers, also those of other controllers, and skips each cleanup: "
         f"`{patch}`.",
-        kubeconfig_identity=route.identity,
+        kubeconfig_identity=commands.identity,
         role=StepPurpose.ALTERNATIVE,
         effect=StepEffect.DELETES,
         expected_bytes_gained=gain,
@@ -191,39 +196,44 @@ def certificate_request_limit_steps(facts: DiagnosisFacts, group: ObjectGroup) -
         return []
     text = "Give each Certificate a spec.revisionHistoryLimit."
     # A group's `purge_sample` is what a sample has shown of its disposable objects, such as their Certificates.
-    judged = (each.purge_sample for each in (group, *facts.largest_groups) if each.purge_sample)
-    if names := next((each.certificates for each in judged if each.certificates), ()):
+    samples = (each.purge_sample for each in (group, *facts.largest_groups) if each.purge_sample)
+    if names := next((each.certificates for each in samples if each.certificates), ()):
         text += f" Nearly all old requests are for {format_list(names)}."
     text += " If one is issued again and again, check whether another Certificate has the same secretName."
     return [AdviceStep(text, role=StepPurpose.PREVENTION)]
 
 
-def _lasting(group: ObjectGroup) -> list[AdviceStep]:
+def _prevention_steps(group: ObjectGroup) -> list[AdviceStep]:
     """Return the steps that keep such objects from piling up again, if any is known."""
     resource = plural_of(group)
-    kin = group.subgroup
+    # These are the objects with most of the group's bytes. They may share an owner, or have finished.
+    subgroup = group.subgroup
     # These Pods belong to Jobs, and not to one single Job. So the setting for Jobs is the one that helps.
     if (
-        kin
-        and kin.owner_api_group == "batch"
+        subgroup
+        and subgroup.owner_api_group == "batch"
         and resource == "pods"
-        and not kin.owner.startswith("Job/")
+        and not subgroup.owner.startswith("Job/")
     ):
         resource = "jobs"
     # Objects of one owner have failed, so that owner may be why they pile up.
-    fails = kin and kin.owner and "Failed" in kin.finished_phases
-    mend = f"Mend {kin.owner} if its {resource} still fail." if kin and fails else ""
+    owner_has_failures = subgroup and subgroup.owner and "Failed" in subgroup.finished_phases
+    mend = (
+        f"Mend {subgroup.owner} if its {resource} still fail."
+        if subgroup and owner_has_failures
+        else ""
+    )
     if setting := pruning_advice(group):
         return [AdviceStep(text, role=StepPurpose.PREVENTION) for text in (mend, setting) if text]
-    if kin and kin.finished_phases and (text := _FINISHED_GO.get(resource)):
+    if (
+        subgroup
+        and subgroup.finished_phases
+        and (text := _CLEANUP_ADVICE_BY_RESOURCE.get(resource))
+    ):
         return [AdviceStep(f"{mend} {text}".lstrip(), role=StepPurpose.PREVENTION)]
-    return (
-        [_HISTORY_MAX]
-        if group.are_helm_release_secrets
-        else [_EVENT_TTL]
-        if resource == "events"
-        else []
-    )
+    if group.are_helm_release_secrets:
+        return [_HISTORY_MAX]
+    return [_EVENT_TTL] if resource == "events" else []
 
 
 def _after_rescue(facts: DiagnosisFacts, group: ObjectGroup, needed: float) -> list[AdviceStep]:
