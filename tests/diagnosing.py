@@ -92,7 +92,7 @@ class Diagnose:
             if still:
                 patch.setattr(command, "WATCHING_SECONDS", _SHORT_WATCH)
             # On a busy machine, even the count of a few keys can be slow enough to end the sample.
-            patch.setattr(contents, "_MAX_STALL", math.inf)
+            patch.setattr(contents, "_MAX_STALL_SECONDS", math.inf)
             if not of_the_machine:
                 patch.setattr(
                     conclusions,

@@ -30,7 +30,7 @@ WRITERS = [
 @pytest.fixture(autouse=True)
 def on_a_busy_machine(monkeypatch):
     """There, even the count of a few keys can be slow enough to end the sample."""
-    monkeypatch.setattr("etcdmaint.diagnosis.measuring.contents._MAX_STALL", HOUR)
+    monkeypatch.setattr("etcdmaint.diagnosis.measuring.contents._MAX_STALL_SECONDS", HOUR)
 
 
 @pytest.fixture

@@ -129,24 +129,27 @@ STEPS = {
         majority("stop all members"), UNSTARTED, majority("Or restore"), majority("again empty"),
     ],
     "majority.hanging_endpoints_finding": [AGAIN, LOOK, majority("Start each missing member")],
-    "members._REJOIN": [anew("Remove it from the right cluster")],
+    "members.REJOIN_CLUSTER": [anew("Remove it from the right cluster")],
     "members._OWN_ADDRESS": [address("its own --advertise-client-urls")],
-    "members._OPEN_FILES": [
+    "connection_failure._OPEN_FILES": [
         Followed("test_the_limit_of_open_files_is_raised", "If clients that are already connected")
     ],
-    "members._SLOW_LOGIN": [Followed("test_a_slow_login_gets_the_command_timeout"), LOOK],
-    "members._RESTARTS": [LOOK],
-    "members._CHANGE_NOTHING": [WARNING],
-    "members.damage_findings": [
+    "connection_failure._SLOW_LOGIN": [Followed("test_a_slow_login_gets_the_command_timeout"), LOOK],
+    "members.IF_IT_DOES_NOT_STAY_UP": [LOOK],
+    "damage._CHANGE_NOTHING": [WARNING],
+    "damage.damage_findings": [
         DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"), only_member("another backup"),
     ],
-    "members.connection_failure_finding": [
+    "connection_failure.connection_failure_finding": [
         anew("only the endpoints of one"), STOPPED, only_member("does not start"),
     ],
-    "members.unreachable_member_findings": [EXPIRED, LOOK, waiting("Wait for etcd")],
-    "members._after_return": [Followed("test_a_member_that_has_missed_the_rescue_is_defragmented")],
-    "members._while_missing": [LOOK, down("defrag --accept-down")],
-    "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
+    "members.unreachable_member_findings": [EXPIRED, LOOK],
+    "members._defragmenting_finding": [waiting("Wait for etcd")],
+    "members._defrag_after_missed_rescue": [
+        Followed("test_a_member_that_has_missed_the_rescue_is_defragmented")
+    ],
+    "members._steps_for_missing_voters": [LOOK, down("defrag --accept-down")],
+    "members._steps_to_bring_back": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._step": ["See TABLES."],
     "overload._unexplained": [LOOK],
     "slow_disk.slow_disk_findings": [MACHINE],

@@ -9,7 +9,7 @@ import pytest
 
 from etcdmaint.cli.diagnosis.report import Diagnosis, conclude
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
-from etcdmaint.diagnosis.findings.members import connection_failure_finding
+from etcdmaint.diagnosis.findings.connection_failure import connection_failure_finding
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import AlarmKind

@@ -11,7 +11,7 @@ from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compression.frame import encode
-from etcdmaint.diagnosis.findings.members import connection_failure_finding
+from etcdmaint.diagnosis.findings.connection_failure import connection_failure_finding
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, WrongMember
 from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.endpoint import AddressMap

@@ -20,7 +20,7 @@ from etcdmaint.cli import console
 from etcdmaint.diagnosis.analysis.space_analysis import split_file_into_parts
 from etcdmaint.diagnosis.conclusions import describe_unknowns, findings_of
 from etcdmaint.diagnosis.facts import DiagnosisFacts, Finding, FindingLevel, ObjectGroup
-from etcdmaint.diagnosis.findings.members import connection_failure_finding
+from etcdmaint.diagnosis.findings.connection_failure import connection_failure_finding
 from etcdmaint.diagnosis.planning.plan import CALM_STATES, Plan, PlanPart, plan_of
 from etcdmaint.diagnosis.remedies.writers import worth_naming
 from etcdmaint.errors import EtcdmaintError

@@ -1,7 +1,8 @@
-"""Estimates the time until etcd reaches its quota, for `Facts.seconds_until_full`.
+"""Estimates how long it takes until etcd is full, and so refuses writes.
 
-There are two sources: the writes that `diagnose` has watched for some seconds, and the forecast that the
-operator has made from hours of samples. Only a time below three days is given.
+There are two sources. `diagnose` watches the writes for some seconds, which shows a sudden flood but says
+little about the next days. The operator makes a forecast from hours of samples, which is steadier but lags
+behind a flood. This module chooses between them, and gives a time only if that is below three days.
 """
 
 from __future__ import annotations
@@ -26,40 +27,60 @@ SOON_SECONDS = 72 * 3600.0
 USUAL_HISTORY_SECONDS = 2 * USUAL_COMPACTION_SECONDS
 """kube-apiservers keep between five and ten minutes of history."""
 
+# A longer history may fill etcd this many times sooner, and the estimate still counts as precise.
+_MAX_UNCERTAINTY_FACTOR = 1.5
+
 
 def time_left(
-    report: ClusterSummary, pace: GrowthRates | None, watched: float
+    report: ClusterSummary, rates: GrowthRates | None, watched_seconds: float
 ) -> tuple[float | None, str]:
-    """Return the seconds until etcd is full, or None, and what they rest on, as the end of a sentence.
+    """Return the seconds until etcd is full, or None, and their basis as the end of a sentence.
 
-    The operator's forecast wins, unless the writes of the `watched` seconds fill etcd within ten minutes.
+    The operator's forecast wins, unless the watched writes fill etcd within ten minutes.
     """
     seconds = None
-    source = ""
-    if (
-        pace
-        and pace.bytes_until_full > 0
-        and (full_in := pace.seconds_until_full(pace.retention.least)) < SOON_SECONDS
-    ):
-        condition = "nothing is deleted"
-        if (
-            pace.history_bytes_per_second > pace.live_bytes_per_second
-            and pace.seconds_until_full(0) > 2 * full_in
-        ):
-            condition = (
-                "it is compacted no sooner" if pace.retention.is_regular else "nothing compacts it"
-            )
-        if pace.seconds_until_full(pace.retention.most) > min(
-            full_in / 1.5, FORECAST_HORIZON_SECONDS
-        ):
-            seconds = full_in
-            watched = max(watched, 1)
-            source = f"if as much is written as in these {watched:.0f} seconds, and {condition}"
+    basis = ""
+    if rates and (seconds := _left_by_watched_writes(rates)) is not None:
+        basis = (
+            f"if as much is written as in these {max(watched_seconds, 1):.0f} seconds, "
+            f"and {_describe_assumption(rates, seconds)}"
+        )
     if report.forecast is not None and (seconds is None or seconds > USUAL_HISTORY_SECONDS):
         by_operator = _left_by_operator(report.forecast, report.members)
         if by_operator < SOON_SECONDS:
             return by_operator, BASIS_OPERATOR_FORECAST
-    return seconds, source
+    return seconds, basis
+
+
+def _left_by_watched_writes(rates: GrowthRates) -> float | None:
+    """Return the seconds until the watched writes fill etcd; None if it is full, or no time can be given.
+
+    The more history the compactions leave, the sooner etcd is full. But etcd does not report how many seconds
+    of history it keeps, so this retention is known only as a range. We give the time for the shortest
+    retention, so that a healthy cluster gets no deadline.
+
+    That time would falsely reassure if the longest retention filled etcd much sooner: "in 2 days" is wrong
+    if it may be 20 minutes. So we give it only if both times are close, or are over six hours away.
+    """
+    if rates.bytes_until_full <= 0:
+        return None
+    latest = rates.seconds_until_full(retention_seconds=rates.retention.least)
+    earliest = rates.seconds_until_full(retention_seconds=rates.retention.most)
+    is_precise = earliest > latest / _MAX_UNCERTAINTY_FACTOR
+    is_far_in_any_case = earliest > FORECAST_HORIZON_SECONDS
+    if latest < SOON_SECONDS and (is_precise or is_far_in_any_case):
+        return latest
+    return None
+
+
+def _describe_assumption(rates: GrowthRates, seconds_left: float) -> str:
+    """Say what the estimate assumes: no more compaction if history fills etcd, and otherwise no deletion."""
+    history_grows_faster = rates.history_bytes_per_second > rates.live_bytes_per_second
+    seconds_without_history = rates.seconds_until_full(retention_seconds=0)
+    compaction_doubles_the_time = seconds_without_history > 2 * seconds_left
+    if history_grows_faster and compaction_doubles_the_time:
+        return "it is compacted no sooner" if rates.retention.is_regular else "nothing compacts it"
+    return "nothing is deleted"
 
 
 def _left_by_operator(forecast: ForecastStatus, members: Sequence[MemberReport]) -> float:

@@ -1,19 +1,18 @@
-"""Reports a data volume that is full before the quota is, or has no room for an advised command. Pure.
+"""Adapts the advice of `diagnose` to a data volume that is too small. Does no I/O.
 
-A member whose volume is full exits. A compaction and a defragmentation both need room on the volume before they
-free any, so the steps that make room have to come first. `conclusions.py` and `planning/space.py` pass their
-findings through here for that. *Leftovers* are the files of a defragmentation that has not finished.
+At its quota etcd only refuses writes, but a member whose volume is full exits. The usual cures can fill the
+volume themselves: a compaction copies pages, a defragmentation writes a second file, and the command `rescue`
+does both before it disarms NOSPACE. So the steps that make room on the volume have to come first.
 
-A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
-
-A `Disk` is a member's volume. If it is not `measured`, it is estimated from a stated or recorded size.
-`facts.data_directory_disk` is the volume of a data directory that was read as a file.
+The first functions select the volumes that are a problem, and describe them. The `add_step...` functions then
+put the steps that make room in front of a finding's advice. The helpers at the end estimate the copies.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from typing import NamedTuple
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.diagnosis.analysis.step_groups import flatten_steps, group_steps, without_steps
@@ -28,8 +27,7 @@ from etcdmaint.health.room.fit import max_copied_for_one_revision
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.value_faults import REQUEST_LIMIT_BYTES
 
-_Volumes = list[tuple[MemberReport, Disk]]
-_COPYING = (AdvisedCommand.COMPACT, AdvisedCommand.DEFRAG, AdvisedCommand.RESCUE)
+_COMMANDS_THAT_COPY = (AdvisedCommand.COMPACT, AdvisedCommand.DEFRAG, AdvisedCommand.RESCUE)
 _AGAIN = AdviceStep(
     "Run `diagnose` again after that. Until then, do not compact, defragment or rescue: each needs room on the "
     "volume first.",
@@ -43,37 +41,41 @@ _CANNOT_GROW = AdviceStep(
 _WAIT_FOR_ROOM = AdviceStep("Wait until the volume has room.", role=StepPurpose.WARNING)
 
 
-def _known_volumes(facts: DiagnosisFacts) -> _Volumes:
-    """Return the members whose disk is known, each with that disk, the one with the least room first."""
-    volumes = ((each, each.disk) for each in facts.members_with_sizes if each.disk)
-    return sorted(volumes, key=lambda each: each[1].free)
+class Volume(NamedTuple):
+    """A member, with the sizes of its data volume."""
+
+    member: MemberReport
+    disk: Disk
 
 
-def nearly_full_volumes(facts: DiagnosisFacts) -> _Volumes:
-    """Return the volumes that are nearly full, for which the check Space fails."""
-    return [
-        (member, disk)
-        for member, disk in _known_volumes(facts)
-        if disk.is_nearly_full(member.quota)
-    ]
+def _known_volumes(facts: DiagnosisFacts) -> list[Volume]:
+    """Return the volumes whose size is known, the one with the least free space first."""
+    volumes = (Volume(each, each.disk) for each in facts.members_with_sizes if each.disk)
+    return sorted(volumes, key=lambda each: each.disk.free)
 
 
-def _ending_first(facts: DiagnosisFacts) -> _Volumes:
-    """Return the volumes that are full before any member reaches its quota."""
+def nearly_full_volumes(facts: DiagnosisFacts) -> list[Volume]:
+    """Return the volumes that need more free space now. The health check Space fails for them."""
+    return [each for each in _known_volumes(facts) if each.disk.is_nearly_full(each.member.quota)]
+
+
+def _volumes_too_small_for_quota(facts: DiagnosisFacts) -> list[Volume]:
+    """Return the volumes that will be full before any member reaches its quota, even if they are empty now."""
     quotas = (each.quota for each in facts.members_with_sizes if each.quota and each.quota > 0)
-    quota = min(quotas, default=-1)
+    smallest_quota = min(quotas, default=-1)  # To etcd, a negative quota means that there is none.
     return [
-        (member, disk)
-        for member, disk in _known_volumes(facts)
-        # `db_size_limit_before_quota` is the file's size at which the volume is full, if that comes
-        # before this quota.
-        if member.quota and disk.db_size_limit_before_quota(quota)
+        each
+        for each in _known_volumes(facts)
+        if each.member.quota and each.disk.db_size_limit_before_quota(smallest_quota)
     ]
 
 
-def limiting_volumes(facts: DiagnosisFacts) -> _Volumes:
-    """Return the volumes that are nearly full, or else those that are full before a quota is reached."""
-    return nearly_full_volumes(facts) or _ending_first(facts)
+def limiting_volumes(facts: DiagnosisFacts) -> list[Volume]:
+    """Return the volumes that limit etcd's growth in place of the quota.
+
+    These are the nearly full ones if there are any, and otherwise those that will fill before the quota does.
+    """
+    return nearly_full_volumes(facts) or _volumes_too_small_for_quota(facts)
 
 
 def name_members_too_small_for(facts: DiagnosisFacts, quota: int) -> str:
@@ -85,11 +87,11 @@ def name_members_too_small_for(facts: DiagnosisFacts, quota: int) -> str:
 
 
 def describe_limiting_volume(facts: DiagnosisFacts) -> str:
-    """Return a blank and sentences on the first of the `limiting_volumes`; "" if there is none."""
+    """Return sentences on the fullest limiting volume, with a leading space; "" if there is none."""
     for member, disk in limiting_volumes(facts):
-        is_first = 0 < member.usage < 1 and disk.fills_before_quota(member.quota)
-        first = " The volume is full before the quota is." if is_first else ""
-        return f" {member.name} has {disk.free_space_text}.{first} A member whose volume is full exits."
+        fills_before_quota = 0 < member.usage < 1 and disk.fills_before_quota(member.quota)
+        warning = " The volume is full before the quota is." if fills_before_quota else ""
+        return f" {member.name} has {disk.free_space_text}.{warning} A member whose volume is full exits."
     return ""
 
 
@@ -102,21 +104,24 @@ def enlarge_volume_instead_of_quota(
     return replace(_enlarge(volumes, f"{condition}, enlarge"), raises_quota=True, role=role)
 
 
-def _enlarge(volumes: _Volumes, verb: str = "Enlarge") -> AdviceStep:
+def _enlarge(volumes: list[Volume], verb: str = "Enlarge") -> AdviceStep:
+    """Return the step that enlarges these volumes. A size that the user has stated must be corrected too."""
     names = ", ".join(sorted(member.name for member, _ in volumes))
-    size = volumes[0][1].volume
+    size = volumes[0].disk.volume
     is_stated = size and size.source is SizeSource.STATED
-    also = "and correct spec.volumeSize" if is_stated else "or free space on it"
+    addition = "and correct spec.volumeSize" if is_stated else "or free space on it"
     return AdviceStep(
-        f"{verb} the volume of {names}, {also} (docs/runbooks/VolumeFull.md).",
+        f"{verb} the volume of {names}, {addition} (docs/runbooks/VolumeFull.md).",
         role=StepPurpose.PREPARATION,
         effect=StepEffect.FREES_VOLUME,
     )
 
 
-def describe_other_files(facts: DiagnosisFacts, volumes: _Volumes | None = None) -> str:
+def describe_other_files(facts: DiagnosisFacts, volumes: list[Volume] | None = None) -> str:
     """Say that other files take more of a nearly full volume than etcd's do; "" if they do not."""
-    for member, disk in nearly_full_volumes(facts) if volumes is None else volumes:
+    if volumes is None:
+        volumes = nearly_full_volumes(facts)
+    for member, disk in volumes:
         etcd_bytes = disk.size - disk.free
         if (other_bytes := facts.other_files_bytes.get(member.name, 0)) > etcd_bytes:
             theirs = f"{format_size(other_bytes)} of {member.name}'s volume"
@@ -145,37 +150,46 @@ def other_files_finding(facts: DiagnosisFacts) -> Finding | None:
 
 
 def add_steps_to_free_volumes(facts: DiagnosisFacts, finding: Finding) -> Finding:
-    """Return the finding on space with first steps that make room on the volumes, where that is needed.
+    """Return a finding about space, with first steps that make room on the volumes if that is needed.
 
-    It is needed on volumes that are nearly full, or too small for the copy that the advised rescue writes.
+    Room is needed on volumes that are nearly full, or too small for the copy that an advised `rescue` writes.
     """
     volumes = nearly_full_volumes(facts)
-    steps = finding.steps
-    if not volumes and any(StepEffect.DISARMS in each.effect for each in steps):
-        volumes = [
-            each for each in _known_volumes(facts) if _min_copy_bytes(facts, each[1]) > each[1].free
-        ]
-        for member, disk in volumes[:1]:
-            copy = format_size(_min_copy_bytes(facts, disk))
-            shortage = f"{member.name} has {disk}. A copy of its live data needs {copy}."
+    advises_rescue = any(StepEffect.DISARMS in each.effect for each in finding.steps)
+    if not volumes and advises_rescue:
+        volumes = [each for each in _known_volumes(facts) if _copy_cannot_fit(facts, each.disk)]
+        if volumes:
+            member, disk = volumes[0]
+            copy_size = format_size(_min_copy_bytes(facts, disk))
+            shortage = f"{member.name} has {disk}. A copy of its live data needs {copy_size}."
             finding = replace(finding, summary=f"{finding.summary} {shortage}")
     if not volumes:
         return finding
-    if others := describe_other_files(facts, volumes):
-        finding = replace(finding, cause=f"{finding.cause} Besides, {others}")
-    steps = without_steps(steps, lambda each: each.effect is StepEffect.FREES_VOLUME)
-    # If the copy does not fit next to leftovers, only the writer is stopped, and `diagnose` is run again.
-    if any(disk.leftovers and _min_copy_bytes(facts, disk) > disk.free for _, disk in volumes):
-        stop = (
+    if other_files := describe_other_files(facts, volumes):
+        finding = replace(finding, cause=f"{finding.cause} Besides, {other_files}")
+    later_steps = _steps_after_making_room(facts, finding, volumes)
+    return replace(finding, steps=(*_delete_leftovers(volumes), _enlarge(volumes), *later_steps))
+
+
+def _steps_after_making_room(
+    facts: DiagnosisFacts, finding: Finding, volumes: list[Volume]
+) -> Iterable[AdviceStep]:
+    """Return those of the finding's own steps that are to follow once these volumes were given room."""
+    # The caller adds its own steps that free the volumes, so the finding's would be duplicates.
+    steps = without_steps(finding.steps, lambda each: each.effect is StepEffect.FREES_VOLUME)
+    # A failed defragmentation has left its copy, and another cannot fit beside it. So we advise only to
+    # stop the client that fills etcd, and to run `diagnose` again when the old copy is deleted.
+    if any(disk.leftovers and _copy_cannot_fit(facts, disk) for _, disk in volumes):
+        stopping_writer = (
             each for each in group_steps(steps) if each.main_step.effect is StepEffect.STOPS_WRITER
         )
-        steps = (*flatten_steps(stop), _AGAIN)
+        return (*flatten_steps(stopping_writer), _AGAIN)
     # If the largest possible copy does not fit, the commands that copy have to wait for room.
-    elif any(map(_needs_disk, steps)) and any(
+    if any(map(_needs_disk, steps)) and any(
         _max_copy_bytes(facts, disk) > disk.free for _, disk in _known_volumes(facts)
     ):
-        steps = (_CANNOT_GROW, *_once_there_is_room(steps))
-    return replace(finding, steps=(*_delete_leftovers(volumes), _enlarge(volumes), *steps))
+        return (_CANNOT_GROW, *_once_there_is_room(steps))
+    return steps
 
 
 def add_steps_after_failed_defrag(facts: DiagnosisFacts, finding: Finding) -> Finding:
@@ -183,28 +197,29 @@ def add_steps_after_failed_defrag(facts: DiagnosisFacts, finding: Finding) -> Fi
 
     This applies only to a volume that cannot be measured from here.
     """
-    unseen = (each for each in facts.members if not (each.disk and each.disk.measured))
+    unmeasured = (each for each in facts.members if not (each.disk and each.disk.measured))
     names = ", ".join(
-        each.name for each in unseen if each.member_id in facts.member_ids_filled_by_defrag
+        each.name for each in unmeasured if each.member_id in facts.member_ids_filled_by_defrag
     )
     if not (names and any(map(_needs_disk, finding.steps))):
         return finding
-    first = AdviceStep(
+    make_room = AdviceStep(
         f"The last defragmentation of {names} has filled the volume. Unless that is mended, delete "
         "member/snap/db.tmp.* in the data directory, and enlarge the volume (docs/runbooks/VolumeFull.md).",
         role=StepPurpose.PREPARATION,
         effect=StepEffect.FREES_VOLUME,
     )
-    return replace(finding, steps=(first, *_once_there_is_room(finding.steps)))
+    return replace(finding, steps=(make_room, *_once_there_is_room(finding.steps)))
 
 
 def data_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
-    """Report a data directory on a full volume, or with the copy of a defragmentation."""
+    """For `diagnose --file`, report a data directory on a full volume, or with a defragmentation's copy."""
     if (disk := facts.data_directory_disk) is None:
         return
     summary = f"the volume of this directory has {format_size(disk.free_bytes)} free."
     steps = []
-    if is_full := _directory_is_full(facts):
+    is_full = _directory_is_full(facts)
+    if is_full:
         summary += (
             " If the member runs on this volume, that can stop it, and keep it from starting."
         )
@@ -229,23 +244,25 @@ def add_step_for_full_directory(facts: DiagnosisFacts, finding: Finding) -> Find
     """Put room before the commands that copy, if the volume of a data directory is full."""
     if not (_directory_is_full(facts) and any(map(_needs_disk, finding.steps))):
         return finding
-    first = AdviceStep(
+    make_room = AdviceStep(
         "If the member runs on this volume, make room on it first (docs/runbooks/VolumeFull.md).",
         role=StepPurpose.PREPARATION,
         effect=StepEffect.FREES_VOLUME,
     )
-    return replace(finding, steps=(first, *finding.steps))
+    return replace(finding, steps=(make_room, *finding.steps))
 
 
 def _directory_is_full(facts: DiagnosisFacts) -> bool:
     disk = facts.data_directory_disk
-    # With a write-ahead log on it, the volume needs room for one more file of that log; otherwise for 2 MiB.
-    return disk is not None and disk.free_bytes < (
-        WAL_SEGMENT_BYTES if disk.wal_bytes else QUOTA_OVERRUN_BYTES
-    )
+    if disk is None:
+        return False
+    # A write-ahead log needs room for its next segment. A database alone needs room for a commit or two.
+    needed_bytes = WAL_SEGMENT_BYTES if disk.wal_bytes else QUOTA_OVERRUN_BYTES
+    return disk.free_bytes < needed_bytes
 
 
-def _delete_leftovers(volumes: _Volumes) -> Iterator[AdviceStep]:
+def _delete_leftovers(volumes: list[Volume]) -> Iterator[AdviceStep]:
+    """Yield a step for each volume on which a failed defragmentation has left its copy of the database."""
     for member, disk in volumes:
         if disk.leftovers:
             yield AdviceStep(
@@ -256,32 +273,45 @@ def _delete_leftovers(volumes: _Volumes) -> Iterator[AdviceStep]:
             )
 
 
+def _copy_cannot_fit(facts: DiagnosisFacts, disk: Disk) -> bool:
+    """Return whether even the smallest possible copy of a defragmentation exceeds the free space."""
+    return _min_copy_bytes(facts, disk) > disk.free
+
+
 def _min_copy_bytes(facts: DiagnosisFacts, disk: Disk) -> int:
     """Return the least bytes that a defragmentation writes after a compaction."""
-    live = facts.live_bytes_range.least if facts.live_bytes_range else facts.live_bytes or 0
-    return disk.space_for_copy(min(live, disk.status.db_size_in_use))
+    live_bytes = facts.live_bytes_range.least if facts.live_bytes_range else facts.live_bytes or 0
+    return disk.space_for_copy(min(live_bytes, disk.status.db_size_in_use))
 
 
 def _max_copy_bytes(facts: DiagnosisFacts, disk: Disk) -> int:
-    """Return the most bytes that a compaction writes, or the defragmentation after it."""
-    copied = disk.status.db_size_in_use
-    # A sample can miss large values. While a snapshot is read, no copy takes the place of an earlier one.
+    """Return the most bytes that a compaction writes, or the defragmentation after it.
+
+    Neither copies more than dbSizeInUse. Both copy mainly current values, so the size of those is a tighter
+    bound. We cannot use it if it comes from a sample, which can miss large values. Nor can we while a client
+    may be downloading a snapshot, because etcd then reuses no page, and the copies add up.
+    """
+    copied_bytes = disk.status.db_size_in_use
     if (
         facts.live_bytes_range
         and not facts.live_bytes_are_sampled
         and backup_state(disk.metrics) is BackupState.NO
     ):
-        # The page at which a batch of deletions ends is copied with the old values that are still on it.
-        live = facts.live_bytes_range.most + sum(facts.non_key_bytes.values())
-        copied = min(copied, live + max_copied_for_one_revision(REQUEST_LIMIT_BYTES))
-    return disk.space_for_copy(copied)
+        live_bytes = facts.live_bytes_range.most + sum(facts.non_key_bytes.values())
+        # A compaction deletes in batches. If one ends within a page, that page's old values are copied too.
+        old_bytes = max_copied_for_one_revision(REQUEST_LIMIT_BYTES)
+        copied_bytes = min(copied_bytes, live_bytes + old_bytes)
+    return disk.space_for_copy(copied_bytes)
 
 
 def _needs_disk(step: AdviceStep) -> bool:
-    return step.call is not None and step.call.verb in _COPYING
+    return step.call is not None and step.call.verb in _COMMANDS_THAT_COPY
 
 
 def _once_there_is_room(steps: Iterable[AdviceStep]) -> Iterator[AdviceStep]:
     """Yield the steps, with a warning to wait for room before each command that needs disk."""
-    for step in (each for each in steps if each != _WAIT_FOR_ROOM):
-        yield from (_WAIT_FOR_ROOM, step) if _needs_disk(step) else (step,)
+    for step in steps:
+        if _needs_disk(step):
+            yield _WAIT_FOR_ROOM
+        if step != _WAIT_FOR_ROOM:  # An earlier call may have added this warning already.
+            yield step

@@ -1,8 +1,8 @@
-"""Builds the finding that a file has many free pages, and the step that gives them back. Pure.
+"""Reports a database file with many free pages, and advises a defragmentation. Does no I/O.
 
-`conclusions.py` calls `fragmentation_findings`. The other modules that advise a defragmentation take its
-warnings and its duration from here. A voter is *due* if `ADVISED_DEFRAG_RULE` selects it, for example because
-over half of a large file is free.
+A compaction frees pages inside etcd's file, but only a defragmentation gives them back to the disk. It blocks
+the member meanwhile, so we advise it only if much is free and will stay free. The functions at the end give the
+warnings and the duration of a defragmentation, also for other findings that advise one.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ from etcdmaint.health.room.quota import NEARLY_FULL_SHARE
 from etcdmaint.health.versions import find_hazards, parse_version
 from etcdmaint.quantities import format_size, rough_duration
 
-# As in the alert etcdDatabaseHighFragmentationRatio.
-_FRAGMENTED = Fraction(1, 2)
-_FRAGMENTED_BYTES = 100 << 20
+# The thresholds of the usual Prometheus alert etcdDatabaseHighFragmentationRatio.
+_ALERT_RATIO = Fraction(1, 2)
+_ALERT_MIN_BYTES_IN_USE = 100 << 20
 _UNSAFE = AdviceStep(
     "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
     "snapshot and accept that with --allow-unsafe-version.",
@@ -54,90 +54,99 @@ def fragmentation_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
         return
     # The finding on space has the steps for a learner that is nearly full.
     learners = [
-        each for each in learners_of(facts) if each.usage <= NEARLY_FULL_SHARE and _is_sparse(each)
+        each
+        for each in learners_of(facts)
+        if each.usage <= NEARLY_FULL_SHARE and _has_many_free_pages(each)
     ]
     voters = [member for member in facts.members_with_sizes if is_due_for_defrag(member)]
     due = voters + learners
     if not due:
         return
     worst = max(due, key=lambda member: member.reclaimable or 0)
-    # etcd is compacted at an interval, so its old revisions (*history*) rise and fall. `retention.least` is the
-    # least seconds of history at the peak.
-    if (pace := facts.growth_rates) and pace.retention.is_regular:
-        # The bytes by which history still grows until its peak.
-        reused = pace.history_bytes_per_second * pace.retention.least - pace.history_bytes
-        if 2 * reused > (worst.reclaimable or 0):
-            return  # History takes them again before the next compaction.
-    text = (
+    if _history_will_refill(facts, free_bytes=worst.reclaimable or 0):
+        return
+    summary = (
         f"{format_size(worst.reclaimable or 0)} of {worst.name}'s {format_size(worst.db_size or 0)} are "
         "free pages."
     )
-    if _alerts(worst):
-        text += " The alert etcdDatabaseHighFragmentationRatio fires for this."
+    if _fires_prometheus_alert(worst):
+        summary += " The alert etcdDatabaseHighFragmentationRatio fires for this."
     advice = (
         f"Give them back to the disk. This starts without asking, "
         f"and {describe_defrag_blocking(facts)} for about "
         f"{defrag_duration(facts)}:"
     )
-    call = advised_run(
-        facts, AdvisedCommand.DEFRAG, narrowest_rule_selecting(voters), accept_down=False
-    )
-    steps = [
+    # The printed `defrag` command gets a rule that selects all these voters.
+    rule = narrowest_rule_selecting(voters)
+    command = advised_run(facts, AdvisedCommand.DEFRAG, rule, accept_down=False)
+    defragment = replace(facts.step(advice, command), expected_bytes_gained=worst.reclaimable)
+    voter_steps = [
         *unsafe_release_warnings(facts),
-        *adapt_to_leader_transfer(
-            facts,
-            replace(facts.step(advice, call), expected_bytes_gained=worst.reclaimable),
-            voters,
-        ),
+        # `defrag` moves leadership, which renews all leases. The step changes if those keys would not fit.
+        *adapt_to_leader_transfer(facts, defragment, voters),
         cures.defrag_policy_step(facts),
     ]
     yield Finding(
         FindingLevel.WORKS,
-        text,
-        steps=(*(steps if voters else ()), *shrink_learner_steps(facts, learners)),
+        summary,
+        steps=(*(voter_steps if voters else ()), *shrink_learner_steps(facts, learners)),
         is_about_space=True,
     )
 
 
-def _sizes(member: MemberReport) -> MemberSizes:
+def _history_will_refill(facts: DiagnosisFacts, free_bytes: int) -> bool:
+    """Return whether old revisions will take over half of the free pages again before the next compaction.
 
+    If etcd is compacted at an interval, its history peaks just before each compaction. For example, at 1 MB a
+    second and a retention of 600 seconds, the peak is 600 MB. If 300 MB are there now, 300 MB more will come,
+    and the file would grow back after a defragmentation. The retention is known only as a range, and we take
+    its low end.
+    """
+    rates = facts.growth_rates
+    if not (rates and rates.retention.is_regular):
+        return False
+    peak_history_bytes = rates.history_bytes_per_second * rates.retention.least
+    return peak_history_bytes - rates.history_bytes > free_bytes / 2
+
+
+def _sizes(member: MemberReport) -> MemberSizes:
     quota = effective_quota(member.quota or 0)
     return MemberSizes(member.db_size or 0, member.db_size_in_use or 0, quota)
 
 
-def _alerts(member: MemberReport) -> bool:
-    """Return whether the usual alert etcdDatabaseHighFragmentationRatio fires for this member."""
-    sizes = _sizes(member)
-    return is_fragmented(_FRAGMENTED, sizes) and (member.db_size_in_use or 0) > _FRAGMENTED_BYTES
+def _fires_prometheus_alert(member: MemberReport) -> bool:
+    is_large = (member.db_size_in_use or 0) > _ALERT_MIN_BYTES_IN_USE
+    return is_fragmented(_ALERT_RATIO, _sizes(member)) and is_large
 
 
 def is_due_for_defrag(member: MemberReport) -> bool:
-    """Return whether the member is a voter that the advised `defrag` command would defragment."""
-    return member.role != "learner" and _is_sparse(member)
+    """Return whether the advised `defrag` command would defragment the member. It leaves out learners."""
+    return member.role != "learner" and _has_many_free_pages(member)
 
 
-def _is_sparse(member: MemberReport) -> bool:
-    return evaluate(ADVISED_DEFRAG_RULE, _sizes(member))[0]
+def _has_many_free_pages(member: MemberReport) -> bool:
+    """Return whether the sizes meet the advised rule, for example because over half of a large file is free."""
+    matches, *_ = evaluate(ADVISED_DEFRAG_RULE, _sizes(member))
+    return matches
 
 
-def unsafe_flags(facts: DiagnosisFacts) -> list[str]:
-    """Return the flag --allow-unsafe-version, if `defrag` would refuse a member's release without it."""
-    return advised_run(facts, AdvisedCommand.DEFRAG, accept_down=False).run_flags
+def _needs_allow_unsafe_version(facts: DiagnosisFacts) -> bool:
+    """Return whether `defrag` would refuse a member's release without --allow-unsafe-version."""
+    # With no rule and no member accepted as down, this is the only flag that the command can have.
+    return bool(advised_run(facts, AdvisedCommand.DEFRAG, accept_down=False).run_flags)
 
 
 def unsafe_release_warnings(facts: DiagnosisFacts) -> list[AdviceStep]:
     """Return the warning on known defects of these releases, if any. It goes before each defragmentation."""
-    if unsafe_flags(facts):
+    if _needs_allow_unsafe_version(facts):
         return [_UNSAFE]
     releases = sorted({each.version for each in facts.members if each.version})
     hazards = [text for each in releases if parse_version(each) for _, text in find_hazards(each)]
+    if not hazards:
+        return []
     upgrade = "" if AlarmKind.NOSPACE in facts.alarms else " If this can wait, upgrade first."
     text = f"{'. '.join(hazards)}.{upgrade}"
-    return (
-        [AdviceStep(text, role=StepPurpose.WARNING, repeats_check=CheckName.KNOWN_DEFECTS)]
-        if hazards
-        else []
-    )
+    return [AdviceStep(text, role=StepPurpose.WARNING, repeats_check=CheckName.KNOWN_DEFECTS)]
 
 
 def describe_defrag_blocking(facts: DiagnosisFacts) -> str:
@@ -150,7 +159,7 @@ def describe_defrag_blocking(facts: DiagnosisFacts) -> str:
 
 def defrag_duration(facts: DiagnosisFacts) -> str:
     """Say how long the defragmentation of the slowest member takes."""
-    blocks = [
+    seconds_by_member = [
         blocked_seconds(facts, each, each.db_size_in_use or 0) for each in facts.members_with_sizes
     ]
-    return rough_duration(max([*blocks, 1.0]))
+    return rough_duration(max([*seconds_by_member, 1.0]))

@@ -1,8 +1,8 @@
 """Recognizes a lost majority where no member serves clients, and lists the remedies (`LOST_MAJORITY_STEPS`).
 
 A member that starts without a majority accepts connections at its client URLs, and answers nothing there. Only
-an address of --listen-metrics-urls still answers. `members.py` calls `hanging_endpoints_finding` if no
-connection could be made.
+an address of --listen-metrics-urls still answers. `connection_failure.py` calls `hanging_endpoints_finding`
+if no connection could be made.
 """
 
 from __future__ import annotations

@@ -1,25 +1,17 @@
-"""Builds the findings on the members: whether they have the same data, a majority, and answer. Pure.
+"""Reports members that do not answer, and says how to bring them back. Does no I/O.
 
-`conclusions.py` applies the rules `damage_findings` and `silent`. `diagnose` uses `connection_failure_finding`
-if it reaches no cluster at all. A *silent* member does not answer from here, which does not prove that
-it is down.
+A member that does not answer from here need not be down: a firewall, a wrong address or a defragmentation looks
+much the same. The difference matters, because removing a member or restoring a cluster can lose data. So those
+steps are advised only for members that `may_be_down`, whose connection fails as that of a stopped process does.
 
-- `may_be_down`: a member's connection fails as that of a stopped member does, for example by a refusal.
-- `facts.accept_down`: the flags with which a command goes on without the silent members. It is empty if one of
-  them is known to run, or if half of the voters are silent.
-- `facts.quorum_read_succeeded`: whether a read that needs a majority was answered; None if that is not known.
-
-A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE.
-
-A step's `StepPurpose` decides its position in the plan: a preparation comes before every cure, and a
-follow-up after it. Its `StepEffect` lets the plan fit it to other findings' steps.
+`unreachable_member_findings` makes the findings. The functions after it judge the majority, and build the
+steps. All findings' steps are later merged into one plan, in which a step's `role` decides its place:
+preparations come first, then cures, and then follow-ups.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
-from functools import partial
 
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.diagnosis.analysis.snapshots import steps_to_end_snapshot
@@ -29,7 +21,7 @@ from etcdmaint.diagnosis.findings.fragmentation import (
     is_due_for_defrag,
     unsafe_release_warnings,
 )
-from etcdmaint.diagnosis.findings.majority import hanging_endpoints_finding, lost_majority_steps
+from etcdmaint.diagnosis.findings.majority import lost_majority_steps
 from etcdmaint.diagnosis.model.calls import AdvisedCommand
 from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.remedies.defrag_steps import (
@@ -38,17 +30,8 @@ from etcdmaint.diagnosis.remedies.defrag_steps import (
     narrowest_rule_selecting,
 )
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.errors import (
-    EtcdError,
-    EtcdmaintError,
-    MemberUnreachable,
-    RPCTimeout,
-    UnknownCluster,
-)
-from etcdmaint.etcd.discovery import endpoint_faults
-from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
+from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.consistency import MIXED_CLUSTERS
 from etcdmaint.health.defragmenting import BEHIND_BACKUP, MAYBE_BEHIND_BACKUP
 from etcdmaint.quantities import format_part_of_whole
 
@@ -56,7 +39,7 @@ CHECK_PEERS = (
     "Check that the members reach each other at their peer URLs (`etcdctl member list`): firewalls, DNS and "
     "peer certificates. Their logs name the peer that fails."
 )
-_REJOIN = AdviceStep(
+REJOIN_CLUSTER = AdviceStep(
     "If a member was restored or started anew on its own, its clients see other data. Stop it and keep a copy "
     "of its data. Remove it from the right cluster with `etcdctl member remove`, add it again, and start it "
     "with an empty data directory and --initial-cluster-state=existing.",
@@ -68,132 +51,11 @@ _OWN_ADDRESS = AdviceStep(
     role=StepPurpose.FOLLOW_UP,
     effect=StepEffect.RECONFIGURES,
 )
-# 150 is etcd's reservedInternalFDNum.
-_OPEN_FILES = AdviceStep(
-    "If clients that are already connected still work, the member may be at its limit of open files. On its "
-    "host, compare `ls /proc/PID/fd | wc -l` with /proc/PID/limits: etcd accepts 150 fewer connections than "
-    "the limit. Then stop the client with the most connections (`ss -tn`) or raise LimitNOFILE, and "
-    "skip the other steps."
-)
-_SLOW_LOGIN = (
-    AdviceStep(
-        "Run this again with a longer --command-timeout. Logins are slow while many clients log in."
-    ),
-    AdviceStep(
-        "If two minutes do not suffice, read the members' logs. A login also needs a majority, and a member "
-        "that is not being defragmented. A stuck backup holds up a defragmentation: end that backup."
-    ),
-)
-_RESTARTS = AdviceStep(
+IF_IT_DOES_NOT_STAY_UP = AdviceStep(
     "If it does not stay up, read its log, and check that its disk has free space and that no liveness probe "
     "kills it. /health fails while an alarm is armed.",
     role=StepPurpose.NOTE,
 )
-_CHANGE_NOTHING = AdviceStep(
-    "Do not compact or defragment: that may destroy the only good copy.", role=StepPurpose.DO_NOT
-)
-
-
-def damage_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
-    """Yield the findings that the members' data differ, that CORRUPT is armed, or that a file is damaged."""
-    for each in facts.differences:
-        again = AdviceStep(
-            "Compare the members again:",
-            facts.command("diagnose", "--deep"),
-            role=StepPurpose.FOLLOW_UP,
-        )
-        yield Finding(
-            FindingLevel.DAMAGED,
-            f"{each.message}.",
-            steps=(
-                _CHANGE_NOTHING,
-                AdviceStep(each.advice_with(partial(_removal_command, facts))),
-                again,
-            ),
-        )
-    if AlarmKind.CORRUPT in facts.alarms:
-        # etcd's periodic check compares only with the leader, which may be the one that differs.
-        suspects = [each.member for each in facts.armed_alarms if each.alarm is AlarmKind.CORRUPT]
-        differing_ids = {each for difference in facts.differences for each in difference.member_ids}
-        names = ", ".join(each.name for each in facts.members if each.member_id in differing_ids)
-        names = names or ", ".join(filter(None, suspects))
-        hashes = facts.command_builder.etcdctl("endpoint", "hashkv", "--cluster")
-        which = f"If it confirms that {names}" if names else "If it shows a member that"
-        yield Finding(
-            FindingLevel.DAMAGED,
-            f"{facts.describe_alarm(AlarmKind.CORRUPT)}: "
-            f"etcd found that its members do not hold the same data, and "
-            "takes no writes.",
-            steps=(
-                _CHANGE_NOTHING,
-                AdviceStep(
-                    f"Save a snapshot of each member, and run `{hashes}`. "
-                    f"{which} differs from the majority, remove it and add it again empty: "
-                    "https://etcd.io/docs/v3.6/op-guide/data_corruption/"
-                ),
-                AdviceStep(
-                    f"When that command shows one hash, "
-                    f"run `{facts.command_builder.etcdctl('alarm', 'disarm')}`."
-                ),
-            ),
-        )
-    if facts.file_fault:
-        step = AdviceStep(
-            "Do not restore it while there is an intact one: take another backup, or the database of "
-            "another member."
-        )
-        yield Finding(FindingLevel.DAMAGED, f"{facts.file_fault}.", steps=(step,))
-
-
-def connection_failure_finding(
-    error: EtcdmaintError, *, leaderless: bool, login: bool, way: str
-) -> Finding:
-    """Return the finding for endpoints that do not lead to one cluster, from the `error` of connecting.
-
-    - `leaderless`: the metrics of one endpoint say that it has no leader.
-    - `login`: the first call was a login. If that times out, it has reached a member that serves.
-    - `way`: the flag that names this etcd, such as --connection; "" if etcdctl's flags do.
-    """
-    faults = endpoint_faults(error) if isinstance(error, EtcdError) else []
-    if login and not leaderless and any(isinstance(each, RPCTimeout) for each in faults):
-        return Finding(
-            FindingLevel.UNKNOWN, "the login takes too long.", f"{error}.", steps=_SLOW_LOGIN
-        )
-    # Pods that crash-loop one after another have no majority either, and need no restore.
-    pods = sum(why_unreachable(each) is UnreachableReason.POD_NOT_RUNNING for each in faults)
-    if 2 * pods >= len(faults) > 0:
-        error = MemberUnreachable(str(error), unreachable_reason=UnreachableReason.POD_NOT_RUNNING)
-    # That finding is for endpoints that accept connections and do not answer.
-    if isinstance(error, EtcdError) and (
-        finding := hanging_endpoints_finding(error, leaderless=leaderless)
-    ):
-        if finding.state is FindingLevel.UNKNOWN:
-            return replace(finding, steps=(_OPEN_FILES, *finding.steps))
-        return finding
-    if isinstance(error, UnknownCluster):
-        return Finding(FindingLevel.UNKNOWN, "another etcd answers at the endpoints.", f"{error}.")
-    if error.reason == MIXED_CLUSTERS:
-        steps = (
-            AdviceStep(
-                "If these are separate clusters on purpose, give only the endpoints of one."
-            ),
-            _REJOIN,
-        )
-        return Finding(FindingLevel.DAMAGED, f"{error}.", steps=steps)
-    why = why_unreachable(error) if isinstance(error, EtcdError) else UnreachableReason.UNKNOWN
-    # The advice depends on `way`, because such a flag refuses some of the flags that the usual advice names.
-    advice = [AdviceStep(why.advice_for_source_flag(way))]
-    if why.may_be_down and why not in (
-        UnreachableReason.POD_NOT_RUNNING,
-        UnreachableReason.NOT_FORWARDED,
-    ):
-        advice += [_RESTARTS] if why is UnreachableReason.REFUSED else []
-        advice.append(
-            AdviceStep("If a member does not start, give its data directory to `diagnose --file`.")
-        )
-    return Finding(
-        FindingLevel.UNKNOWN, "no member could be asked.", f"{error}.", steps=tuple(advice)
-    )
 
 
 def unreachable_member_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
@@ -201,71 +63,93 @@ def unreachable_member_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
 
     The advice follows what each connection showed.
     """
-    again = AdviceStep(
+    check_again = AdviceStep(
         "See whether every member answers:",
         facts.command("status"),
         role=StepPurpose.FOLLOW_UP,
         effect=StepEffect.MEASURES,
     )
-    blocked = sum(bool(member.defragmenting) for member in facts.voters)
+    defragmenting_voters = sum(bool(member.defragmenting) for member in facts.voters)
     if missing := facts.unreachable_voters:
         state, consequence = _judge_majority(facts)
-        steps = _while_missing(facts, state)
+        steps = _steps_for_missing_voters(facts, state)
         summary = f"{_describe_missing(missing)}. {consequence}"
-        cause = " ".join(filter(None, map(_why_silent, missing)))
-        yield Finding(state, summary, cause, steps=(*steps, _after_return(facts) or again))
-    # If the majority needs a blocked member, it is back when that defragmentation ends.
-    elif facts.quorum_read_succeeded is False and 2 * blocked < len(facts.voters):
-        who = "most members answer" if blocked else "each member answers"
+        cause = " ".join(filter(None, map(_describe_connection_error, missing)))
+        last_step = _defrag_after_missed_rescue(facts) or check_again
+        yield Finding(state, summary, cause, steps=(*steps, last_step))
+    # If half of the voters are being defragmented, that explains the failed read, and will end by itself.
+    elif facts.quorum_read_succeeded is False and 2 * defragmenting_voters < len(facts.voters):
+        who = "most members answer" if defragmenting_voters else "each member answers"
         summary = f"{who}, but etcd as a whole does not: it takes no writes."
-        yield Finding(FindingLevel.NO_MAJORITY, summary, steps=(AdviceStep(CHECK_PEERS), again))
+        yield Finding(
+            FindingLevel.NO_MAJORITY, summary, steps=(AdviceStep(CHECK_PEERS), check_again)
+        )
     for member in facts.members:
         if member.defragmenting:
-            text = f"Wait for {member.name}, and do not restart it:"
-            # A defragmentation waits for a backup that is being read. `sends_backup`: the metrics show one.
-            # `hides_backup`: those of this release can miss one.
-            if member.hides_backup and not member.sends_backup:
-                text = f"{MAYBE_BEHIND_BACKUP}. {text}"
-            wait = AdviceStep(
-                text, facts.command("status"), role=StepPurpose.PREPARATION, effect=StepEffect.WAITS
-            )
-            yield Finding(
-                FindingLevel.BUSY,
-                f"{member.name} is being defragmented, and does not answer until that has ended.",
-                f"{BEHIND_BACKUP}." if member.sends_backup else "",
-                steps=(steps_to_end_snapshot(facts, member)[0], wait)
-                if member.sends_backup
-                else (wait,),
-            )
+            yield _defragmenting_finding(facts, member)
         elif member.error and member.role == "learner":
-            unstarted = member.unreachable is UnreachableReason.NOT_STARTED
-            fault = "was added and has never started" if unstarted else "cannot be reached"
-            summary = (
-                f"learner {member.name} {fault}. It does not count for the majority, but by default "
-                "no other learner can join while it is listed."
-            )
-            steps = _advice(
-                facts,
-                [member],
-                StepPurpose.CURE,
-                removable=facts.quorum_read_succeeded is not False,
-            )
-            yield Finding(FindingLevel.AT_RISK, summary, _why_silent(member), steps=(*steps, again))
+            yield _missing_learner_finding(facts, member, check_again)
 
 
-def _after_return(facts: DiagnosisFacts) -> AdviceStep | None:
-    """Return the step that defragments a member which has missed the rescue; None if none will miss it.
+def _defragmenting_finding(facts: DiagnosisFacts, member: MemberReport) -> Finding:
+    """Return the finding that a member is being defragmented, and should be waited for.
 
-    Such a member keeps its full file, and arms NOSPACE again.
+    A defragmentation cannot proceed while a client downloads a backup from the member. So if the metrics show
+    one, the first step ends it. If this release's metrics can miss one, the step mentions that possibility.
+    """
+    text = f"Wait for {member.name}, and do not restart it:"
+    if member.hides_backup and not member.sends_backup:
+        text = f"{MAYBE_BEHIND_BACKUP}. {text}"
+    wait = AdviceStep(
+        text, facts.command("status"), role=StepPurpose.PREPARATION, effect=StepEffect.WAITS
+    )
+    summary = f"{member.name} is being defragmented, and does not answer until that has ended."
+    if member.sends_backup:
+        end_backup = steps_to_end_snapshot(facts, member)[0]
+        return Finding(FindingLevel.BUSY, summary, f"{BEHIND_BACKUP}.", steps=(end_backup, wait))
+    return Finding(FindingLevel.BUSY, summary, steps=(wait,))
+
+
+def _missing_learner_finding(
+    facts: DiagnosisFacts, learner: MemberReport, check_again: AdviceStep
+) -> Finding:
+    never_started = learner.unreachable is UnreachableReason.NOT_STARTED
+    fault = "was added and has never started" if never_started else "cannot be reached"
+    summary = (
+        f"learner {learner.name} {fault}. It does not count for the majority, but by default "
+        "no other learner can join while it is listed."
+    )
+    # Removing a member needs a majority.
+    removable = facts.quorum_read_succeeded is not False
+    steps = _steps_to_bring_back(facts, [learner], StepPurpose.CURE, removable=removable)
+    cause = _describe_connection_error(learner)
+    return Finding(FindingLevel.AT_RISK, summary, cause, steps=(*steps, check_again))
+
+
+def _can_go_on_without_missing(facts: DiagnosisFacts) -> bool:
+    """Return whether `defrag` and `rescue` may be told to skip the missing members, with --accept-down.
+
+    They may if all of those look stopped, and over half of the voters remain.
+    """
+    return bool(facts.accept_down_flags)
+
+
+def _defrag_after_missed_rescue(facts: DiagnosisFacts) -> AdviceStep | None:
+    """Return the step that defragments a member which was down during `rescue`; None if none will be.
+
+    Under NOSPACE, we advise that command to compact, defragment and disarm the alarm. A member that it skips
+    keeps its full file, and can arm NOSPACE again when it returns.
     """
     # The advised rescue waits for members that have just restarted or run in Pods, so none misses it.
     is_awaited = facts.just_restarted_members or facts.statefulset
-    if AlarmKind.NOSPACE not in facts.alarms or not facts.accept_down_flags or is_awaited:
+    if AlarmKind.NOSPACE not in facts.alarms or not _can_go_on_without_missing(facts) or is_awaited:
         return None
     names = frozenset(each.name for each in facts.unreachable_voters if each.role != "unstarted")
     if not names:
         return None
-    others = ". Change --member to --accept-down for each that is still down" * (len(names) > 1)
+    others = ""
+    if len(names) > 1:
+        others = ". Change --member to --accept-down for each that is still down"
     call = advised_run(
         facts, AdvisedCommand.DEFRAG, DefragRule(all=True, members=names), accept_down=False
     )
@@ -289,44 +173,52 @@ def _describe_missing(missing: list[MemberReport]) -> str:
     return f"{names} cannot be reached from here"
 
 
-def _while_missing(facts: DiagnosisFacts, state: FindingLevel) -> list[AdviceStep]:
+def _steps_for_missing_voters(facts: DiagnosisFacts, state: FindingLevel) -> list[AdviceStep]:
     """Return the steps while voters do not answer: bring them back, and what to do if that fails."""
     missing = facts.unreachable_voters
-    # A rescue goes on without members that are down, but not without others that it cannot reach.
-    steps = _bring_back(
-        facts, StepPurpose.CURE if facts.accept_down_flags else StepPurpose.PREPARATION
+    can_go_on = _can_go_on_without_missing(facts)
+    # If other cures cannot go on without these members, their return has to come first, as a preparation.
+    steps = _steps_to_bring_back_voters(
+        facts, StepPurpose.CURE if can_go_on else StepPurpose.PREPARATION
     )
     if state is FindingLevel.NO_MAJORITY:
-        if 2 * len(missing) < len(facts.voters) or not all(each.may_be_down for each in missing):
+        down = sum(each.may_be_down for each in missing)
+        majority_answers = 2 * len(missing) < len(facts.voters)
+        some_missing_one_may_run = down < len(missing)
+        if majority_answers or some_missing_one_may_run:
             steps.append(AdviceStep(CHECK_PEERS))
         # The remedies for a lost majority lose data, so a read that has timed out is not evidence enough.
-        down = sum(each.may_be_down for each in missing)
-        if 2 * down >= len(facts.voters) and not facts.has_leader:
+        half_may_be_down = 2 * down >= len(facts.voters)
+        if half_may_be_down and not facts.has_leader:
             steps += lost_majority_steps(facts)
-    elif (
-        facts.accept_down_flags
-        and not facts.alarms
-        and (due := list(filter(is_due_for_defrag, facts.members_with_sizes)))
-    ):
-        text = "If it stays down, and the others must give space back now (each one stalls for {}):"
-        call = advised_run(facts, AdvisedCommand.DEFRAG, narrowest_rule_selecting(due))
-        step = facts.step(text.format(defrag_duration(facts)), call, StepPurpose.FOLLOW_UP)
-        # `adapt_to_leader_transfer` adapts the step if a new leader, which renews all leases, would
-        # overfill the quota.
-        steps += [*unsafe_release_warnings(facts), *adapt_to_leader_transfer(facts, step, due)]
+    elif can_go_on and not facts.alarms:
+        due = [each for each in facts.members_with_sizes if is_due_for_defrag(each)]
+        if due:
+            text = (
+                "If it stays down, and the others must give space back now "
+                f"(each one stalls for {defrag_duration(facts)}):"
+            )
+            call = advised_run(facts, AdvisedCommand.DEFRAG, narrowest_rule_selecting(due))
+            step = facts.step(text, call, StepPurpose.FOLLOW_UP)
+            steps += unsafe_release_warnings(facts)
+            # `defrag` moves leadership, which renews all leases. The step changes if those keys would not fit.
+            steps += adapt_to_leader_transfer(facts, step, due)
     return steps
 
 
-def _bring_back(facts: DiagnosisFacts, role: StepPurpose) -> list[AdviceStep]:
-    removable = _judge_majority(facts)[0] is FindingLevel.AT_RISK and bool(facts.accept_down_flags)
-    return _advice(facts, facts.unreachable_voters, role, removable=removable)
+def _steps_to_bring_back_voters(facts: DiagnosisFacts, role: StepPurpose) -> list[AdviceStep]:
+    state, _ = _judge_majority(facts)
+    has_majority = state is FindingLevel.AT_RISK
+    removable = has_majority and _can_go_on_without_missing(facts)
+    return _steps_to_bring_back(facts, facts.unreachable_voters, role, removable=removable)
 
 
-def _removal_command(facts: DiagnosisFacts, member_id: int) -> str:
+def removal_command(facts: DiagnosisFacts, member_id: int) -> str:
+    """Return the etcdctl command that removes this member from the cluster."""
     return facts.command_builder.etcdctl("member", "remove", f"{member_id:x}")
 
 
-def _why_silent(member: MemberReport) -> str:
+def _describe_connection_error(member: MemberReport) -> str:
     """Say what the member's connection showed, without what the finding says anyway."""
     if member.unreachable is UnreachableReason.NOT_STARTED:
         return ""
@@ -335,39 +227,46 @@ def _why_silent(member: MemberReport) -> str:
 
 
 def steps_before_restart(facts: DiagnosisFacts, role: StepPurpose) -> Iterator[AdviceStep]:
-    """Yield what goes before a restart of the members, if those that answer are only just a majority."""
+    """Yield what must precede a step of this `role` that restarts members, if that would cost the majority.
+
+    For example, with two of three voters answering, etcd takes no writes while either of them restarts.
+    """
     answering = len(facts.voters) - len(facts.unreachable_voters)
-    if facts.unreachable_voters and 2 * (answering - 1) <= len(facts.voters) < 2 * answering:
-        # Without `accept_down`, `_while_missing` has made their return a preparation, which comes first anyway.
-        if facts.accept_down_flags and role in (StepPurpose.CURE, StepPurpose.FOLLOW_UP):
-            yield from _bring_back(facts, role)
+    majority = len(facts.voters) // 2 + 1
+    if facts.unreachable_voters and answering == majority:
+        # Where commands cannot go on without the missing members, their return is a preparation already, and
+        # so comes first in the plan. Otherwise it has to be repeated before this step.
+        if _can_go_on_without_missing(facts) and role in (StepPurpose.CURE, StepPurpose.FOLLOW_UP):
+            yield from _steps_to_bring_back_voters(facts, role)
         names = ", ".join(each.name for each in facts.unreachable_voters)
         text = f"Without {names}, etcd may have no majority during each restart."
         yield AdviceStep(text, role=StepPurpose.WARNING)
 
 
 def _judge_majority(facts: DiagnosisFacts) -> tuple[FindingLevel, str]:
-    """Return the state of an etcd with silent voters, and a sentence on its majority."""
+    """Return the state of an etcd with missing voters, and a sentence on its majority.
+
+    A linearizable read needs a majority, so its result counts for more than how many voters answer us.
+    """
     voters = len(facts.voters)
     answering = voters - len(facts.unreachable_voters)
     counted = format_part_of_whole(answering, voters, "member", "answers", "answer")
-    if not answering and facts.quorum_read_succeeded is not False:
+    read_failed = facts.quorum_read_succeeded is False  # None means that it is not known.
+    too_few_answer = 2 * answering <= voters
+    if not answering and not read_failed:
         return FindingLevel.UNKNOWN, "No member gave its status, so sizes and alarms are not known."
-    if facts.quorum_read_succeeded is False or (
-        2 * answering <= voters and not facts.quorum_read_succeeded
-    ):
+    if read_failed or (too_few_answer and not facts.quorum_read_succeeded):
         return FindingLevel.NO_MAJORITY, f"{counted}, with no majority: writes there fail."
-    if 2 * answering <= voters:
+    if too_few_answer:
         return FindingLevel.AT_RISK, "etcd has a majority all the same, so at least one runs."
     if not all(member.may_be_down for member in facts.unreachable_voters):
         return FindingLevel.AT_RISK, f"{counted}: there is a majority."
     # The voters beyond a majority: with 4 of 5 answering, one more may fail.
     spare = answering - voters // 2 - 1
-    more = (
-        f"{spare} more member{'s' if spare > 1 else ''} may fail"
-        if spare
-        else "losing one more member ends the majority"
-    )
+    if spare:
+        more = f"{spare} more member{'s' if spare > 1 else ''} may fail"
+    else:
+        more = "losing one more member ends the majority"
     names = ", ".join(member.name for member in facts.unreachable_voters)
     verb = "is" if len(facts.unreachable_voters) == 1 else "are"
     return FindingLevel.AT_RISK, f"{counted}: there is a majority. If {names} {verb} down, {more}."
@@ -383,7 +282,7 @@ def _source_flag(facts: DiagnosisFacts) -> str:
     return next((flag for flag, name in named.items() if name), "")
 
 
-def _advice(
+def _steps_to_bring_back(
     facts: DiagnosisFacts, members: list[MemberReport], role: StepPurpose, *, removable: bool
 ) -> list[AdviceStep]:
     """Return the steps that bring these members back, one for each reason why they cannot be reached.
@@ -404,20 +303,21 @@ def _advice(
                 )
             )
         else:
-            names_by_reason.setdefault(member.unreachable or UnreachableReason.UNKNOWN, []).append(
-                member.name
-            )
+            reason = member.unreachable or UnreachableReason.UNKNOWN
+            names_by_reason.setdefault(reason, []).append(member.name)
     for why, member_names in names_by_reason.items():
         flag = StepEffect.SETS_FLAG if why is UnreachableReason.BAD_ADDRESS else StepEffect.NONE
         text = f"{', '.join(member_names)}: {why.advice_for_source_flag(_source_flag(facts))}"
         steps.append(AdviceStep(text, role=role, effect=StepEffect.RESTORES_MEMBER | flag))
-        steps += [_RESTARTS] if why is UnreachableReason.REFUSED else []
+        if why is UnreachableReason.REFUSED:
+            steps.append(IF_IT_DOES_NOT_STAY_UP)
     if UnreachableReason.OTHER_CLUSTER in names_by_reason:
-        steps.append(_REJOIN)
+        steps.append(REJOIN_CLUSTER)
     if UnreachableReason.OTHER_MEMBER in names_by_reason:
         steps.append(_OWN_ADDRESS)
-    if gone := [each for each in members if each.may_be_down and removable]:
-        commands = ", ".join(f"`{_removal_command(facts, each.member_id)}`" for each in gone)
+    gone = [each for each in members if each.may_be_down]
+    if removable and gone:
+        commands = ", ".join(f"`{removal_command(facts, each.member_id)}`" for each in gone)
         steps.append(
             AdviceStep(
                 f"Only if it or its data is gone for good, run {commands}. Then add its replacement.",

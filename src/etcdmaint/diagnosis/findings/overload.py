@@ -1,13 +1,14 @@
-"""Builds the finding that etcd is slow or large in memory, with the load that may cause it. Pure.
+"""Reports that etcd is slow or uses much memory, and names the load that probably causes it. Does no I/O.
 
-A *symptom* is a failed check of latency or memory. A *load* is something that stands out in a member's metrics,
-such as many watches or large reads. `measuring/examination.py` collects the loads with `loads_behind`, and
-`conclusions.py` calls `overload_findings`.
+A failed check of latency or memory is only a symptom, and does not tell a person what to change. The cause
+often stands out in a member's metrics, such as many watches or large reads. `loads_behind` collects such loads
+while etcd is examined. `overload_findings` later pairs them with the failed checks, and adds advice for each.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel
 from etcdmaint.diagnosis.findings.membership import distant_leader_findings
@@ -21,8 +22,12 @@ from etcdmaint.health.survey import Survey
 
 _SLOWNESS = (CheckName.READ_LATENCY, CheckName.SLOW_REQUESTS)
 _DISK_OR_RAFT = (
-    *(CheckName.WAL_FSYNC, CheckName.BACKEND_COMMIT, CheckName.PEER_LATENCY),
-    *(CheckName.LEADER, CheckName.RAFT_LAG, CheckName.QUORUM),
+    CheckName.WAL_FSYNC,
+    CheckName.BACKEND_COMMIT,
+    CheckName.PEER_LATENCY,
+    CheckName.LEADER,
+    CheckName.RAFT_LAG,
+    CheckName.QUORUM,
 )
 _CONNECTIONS_HINT = "`ss -tn` on the member's host lists the clients' addresses."
 _LOG_HINT = (
@@ -49,99 +54,140 @@ _ADVICE = {
 _SHORT_LOG = "Write smaller values. From 3.6 on, etcd keeps the last 5000 writes in memory."
 
 
-def loads_behind(survey: Survey) -> tuple[tuple[CheckName, str, Load], ...]:
-    """Return for each symptom and member the loads that could cause it, or else the member's figures."""
+class SuspectedLoad(NamedTuple):
+    """A load on one member that could make the check `symptom` fail."""
+
+    symptom: CheckName
+    member_name: str
+    load: Load
+
+
+class _MemberLoad(NamedTuple):
+    member_name: str
+    load: Load
+
+
+def loads_behind(survey: Survey) -> tuple[SuspectedLoad, ...]:
+    """Return the loads that could make each member slow, and those that could make it large in memory.
+
+    Where no load stands out, the row has an overview of the member's figures instead, of the kind OTHER.
+    It blames nothing, and is printed only if the cause stays unknown.
+    """
     rows = []
     for member in readings(survey):
-        # The member's metrics have no figures on its load.
-        if member.latest_metrics.load.watchers is None:
+        has_load_metrics = member.latest_metrics.load.watchers is not None
+        if not has_load_metrics:
             continue
         slowing = [each for each in loads_of(member) if each.kind is not LoadKind.RAFT_LOG]
-        for check, loads in (
+        for symptom, loads in (
             (CheckName.READ_LATENCY, slowing),
             (CheckName.MEMORY, symptoms.memory_loads(member)),
         ):
-            rows += [(check, member.name, each) for each in loads or [overview(member)]]
+            rows += [
+                SuspectedLoad(symptom, member.name, each) for each in loads or [overview(member)]
+            ]
     return tuple(rows)
 
 
 def overload_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
     """Report a distant leader, slow answers and much memory, as one finding if they have the same cause."""
     failed = {check.name: check for check in facts.checks if check.has_failed}
-    slow = [failed[name] for name in _SLOWNESS if name in failed]
-    large = [failed[CheckName.MEMORY]] if CheckName.MEMORY in failed else []
-    slowing_loads = _loads_for(facts, CheckName.READ_LATENCY)
-    memory_loads = _loads_for(facts, CheckName.MEMORY)
-    # A failed check of the disk or of raft explains the slowness, and has a finding of its own.
-    if not slowing_loads and any(failed[name].urgent for name in _DISK_OR_RAFT if name in failed):
-        slow = []
-    for distant in distant_leader_findings(facts):
-        # No load explains the slowness, so the leader's distance probably does.
-        if slow and not slowing_loads:
-            yield _finding("etcd is slow.", slow, f"probably that {distant.summary}", distant.steps)
-            slow = []
-        else:
-            yield distant
-    if slow and large and set(slowing_loads) & set(memory_loads):
-        loads = list(dict.fromkeys(slowing_loads + memory_loads))
-        yield _explained("etcd is slow, and large in memory.", slow + large, facts, loads)
-        return
-    if slow and slowing_loads:
-        yield _explained("etcd is slow.", slow, facts, slowing_loads)
-    elif slow:
-        advice = (
-            f"Check whether the member lacks CPU: its limit, its neighbours, and swap. {_LOG_HINT}"
-        )
-        yield _unexplained("etcd is slow.", slow, facts, CheckName.READ_LATENCY, advice)
-    if large and memory_loads:
-        yield _explained("etcd is large in memory.", large, facts, memory_loads)
-    elif large:
+    latency_checks = [failed[name] for name in _SLOWNESS if name in failed]
+    memory_checks = [failed[CheckName.MEMORY]] if CheckName.MEMORY in failed else []
+    slowing_loads = _loads_standing_out(facts, CheckName.READ_LATENCY)
+    memory_loads = _loads_standing_out(facts, CheckName.MEMORY)
+
+    if latency_checks and slowing_loads:
+        yield from distant_leader_findings(facts)
+        if memory_checks and set(slowing_loads) & set(memory_loads):
+            loads = list(dict.fromkeys(slowing_loads + memory_loads))
+            checks = latency_checks + memory_checks
+            yield _explained("etcd is slow, and large in memory.", checks, facts, loads)
+            return
+        yield _explained("etcd is slow.", latency_checks, facts, slowing_loads)
+    elif latency_checks and not any(
+        failed[each].urgent for each in _DISK_OR_RAFT if each in failed
+    ):
+        yield from _slowness_without_load(facts, latency_checks)
+    else:
+        # etcd is not slow, or a failed check of the disk or of raft explains that in a finding of its own.
+        yield from distant_leader_findings(facts)
+
+    if memory_checks and memory_loads:
+        yield _explained("etcd is large in memory.", memory_checks, facts, memory_loads)
+    elif memory_checks:
         advice = (
             "Compare it with the member's memory limit. Memory stays high for minutes after large reads. "
             f"{_LOG_HINT} If etcd is embedded in another program, this is the memory of both."
         )
-        yield _unexplained("etcd is large in memory.", large, facts, CheckName.MEMORY, advice)
+        yield _unexplained(
+            "etcd is large in memory.", memory_checks, facts, CheckName.MEMORY, advice
+        )
 
 
-def _loads_for(facts: DiagnosisFacts, symptom: CheckName) -> list[tuple[str, Load]]:
-    """Return the loads that stand out for this symptom, each with its member's name."""
-    rows = ((name, load) for check, name, load in facts.loads if check is symptom)
-    return [(name, load) for name, load in rows if load.kind is not LoadKind.OTHER]
+def _slowness_without_load(facts: DiagnosisFacts, checks: list[Check]) -> Iterator[Finding]:
+    """Blame the slowness on a distant leader if there is one, and otherwise report the cause as unknown."""
+    if distant := list(distant_leader_findings(facts)):
+        yield _finding(
+            "etcd is slow.", checks, f"probably that {distant[0].summary}", distant[0].steps
+        )
+        yield from distant[1:]
+    else:
+        advice = (
+            f"Check whether the member lacks CPU: its limit, its neighbours, and swap. {_LOG_HINT}"
+        )
+        yield _unexplained("etcd is slow.", checks, facts, CheckName.READ_LATENCY, advice)
 
 
-def _finding(lead: str, checks: list[Check], cause: str, steps: Iterable[AdviceStep]) -> Finding:
+def _loads_for(facts: DiagnosisFacts, symptom: CheckName) -> list[_MemberLoad]:
+    """Return all that `loads_behind` has collected for this symptom, including the overviews."""
+    return [_MemberLoad(name, load) for check, name, load in facts.loads if check is symptom]
+
+
+def _loads_standing_out(facts: DiagnosisFacts, symptom: CheckName) -> list[_MemberLoad]:
+    """Return the loads that can be blamed for this symptom, which leaves out the overviews."""
+    return [each for each in _loads_for(facts, symptom) if each.load.kind is not LoadKind.OTHER]
+
+
+def _finding(
+    headline: str, checks: list[Check], cause: str, steps: Iterable[AdviceStep]
+) -> Finding:
+    """Return a finding that quotes these failed checks. A step that several loads share is given once."""
     state = FindingLevel.AT_RISK if any(each.urgent for each in checks) else FindingLevel.WORKS
-    summary = " ".join((lead, *(f"{each.message}." for each in checks)))
+    summary = " ".join((headline, *(f"{each.message}." for each in checks)))
     return Finding(state, summary, cause, steps=tuple(dict.fromkeys(steps)))
 
 
 def _explained(
-    lead: str, checks: list[Check], facts: DiagnosisFacts, loads: list[tuple[str, Load]]
+    headline: str, checks: list[Check], facts: DiagnosisFacts, loads: list[_MemberLoad]
 ) -> Finding:
     """Return the finding that blames these loads, with a step against each."""
     cause = " ".join(f"{name}: {load.text}." for name, load in loads)
-    newer = {m.name for m in facts.members if m.version and not keeps_log_in_memory(m.version)}
-    steps = [_step(load.kind, has_short_log=name in newer) for name, load in loads]
-    return _finding(lead, checks, f"probably the load. {cause}", steps)
+    names_with_short_log = {
+        each.name
+        for each in facts.members
+        if each.version and not keeps_log_in_memory(each.version)
+    }
+    steps = [_step(load.kind, has_short_log=name in names_with_short_log) for name, load in loads]
+    return _finding(headline, checks, f"probably the load. {cause}", steps)
 
 
 def _step(kind: LoadKind, *, has_short_log: bool) -> AdviceStep:
+    """Return the step against a load. From 3.6 on, a lower --snapshot-count saves no memory."""
     text = _ADVICE[kind]
     effect = StepEffect.NONE
-    if kind is LoadKind.RAFT_LOG:
-        text, effect = (_SHORT_LOG, effect) if has_short_log else (text, StepEffect.RECONFIGURES)
+    if kind is LoadKind.RAFT_LOG and has_short_log:
+        text = _SHORT_LOG
+    elif kind is LoadKind.RAFT_LOG:
+        effect = StepEffect.RECONFIGURES
     return AdviceStep(text, effect=effect)
 
 
 def _unexplained(
-    lead: str, checks: list[Check], facts: DiagnosisFacts, symptom: CheckName, advice: str
+    headline: str, checks: list[Check], facts: DiagnosisFacts, symptom: CheckName, advice: str
 ) -> Finding:
-    """Return the finding for a symptom that no load explains, with the members' figures."""
-    figures = [f"{name}: {load.text}." for check, name, load in facts.loads if check is symptom]
-    reason = "No load stands out." if figures else "The members' /metrics cannot be read."
-    return _finding(
-        lead,
-        checks,
-        " ".join(("not known.", reason, *figures)),
-        [AdviceStep(advice, effect=StepEffect.MEASURES)],
-    )
+    """Return the finding for a symptom that no load explains, with each member's overview."""
+    overviews = [f"{name}: {load.text}." for name, load in _loads_for(facts, symptom)]
+    reason = "No load stands out." if overviews else "The members' /metrics cannot be read."
+    cause = " ".join(("not known.", reason, *overviews))
+    return _finding(headline, checks, cause, [AdviceStep(advice, effect=StepEffect.MEASURES)])

@@ -1,11 +1,8 @@
-"""Turns the counts of keys and writes that `diagnose` has read into the inputs of its conclusions.
+"""Turns counted keys and writes into the facts of a diagnosis. Does no I/O.
 
-`DiagnosisFacts` has all that is known about one etcd. An `ObjectGroup` is one row that names a cause: a *group*
-of objects, by resource, namespace and writer, with its share of the bytes or writes. An example is "secrets in
-namespace ci, written by helm: 60 %". *Live* data are the current values, and *old* revisions are the history.
-
-`examination.py` reads a running etcd, and `file_examination.py` a database file. Both build their
-`DiagnosisFacts` with these functions, and `conclusions.py` derives the findings. No I/O is done here.
+To say why etcd is full, `diagnose` needs rows such as "secrets in namespace ci, written by helm: 60 %". The
+functions here make such rows (`ObjectGroup`) for the current values ("live" data), for the writes that were
+watched, and for the old revisions. They serve both the examination of a running etcd and that of a file.
 """
 
 from __future__ import annotations
@@ -32,6 +29,9 @@ from etcdmaint.storage.sampling.estimate import ResourceSample
 from etcdmaint.storage.usage import SpaceByOwner, entry_file_bytes
 from etcdmaint.storage.writes.activity import GroupWrites, WriteActivity, Writes
 
+# With at most so many revisions after its last compaction, etcd counts as just compacted.
+_JUST_COMPACTED_REVISIONS = 2
+
 
 def facts_from_summary(report: ClusterSummary) -> DiagnosisFacts:
     """Return the first facts, from the cluster's status alone: members, alarms, checks and compaction."""
@@ -44,7 +44,9 @@ def facts_from_summary(report: ClusterSummary) -> DiagnosisFacts:
         armed_alarms=report.armed_alarms,
         checks=report.checks,
         just_compacted=bool(
-            history and history.compacted_revision and history.uncompacted_revisions <= 2
+            history
+            and history.compacted_revision
+            and history.uncompacted_revisions <= _JUST_COMPACTED_REVISIONS
         ),
         revisions_if_never_compacted=history.uncompacted_revisions
         if history and not history.compacted_revision
@@ -66,67 +68,74 @@ def with_live(
 ) -> DiagnosisFacts:
     """Return `facts` with the size of the live data and its largest groups.
 
-    - `live`: the counted keys and values. If they are extrapolated from `samples`, a resource's row comes
-      from its sample, which has the exact number of objects.
-    - `size`: the bytes that all live data takes of the file. Values share pages, so a counted group gets a
-      proportional part: if 800 MB of values take 1,000 MB, a group of 200 MB is shown with 250 MB.
-    - `by_namespace`: whether to fill `DiagnosisFacts.stored`. That can have thousands of rows, which
-      only the treemap shows.
+    `live` has the counted keys and values, and `size` what they take of the file. The latter is more, because
+    pages are partly empty, so each group is scaled up: if 800 MB of values take 1,000 MB, a group of 200 MB is
+    shown with 250 MB. If a resource was only sampled, its row comes from its entry in `samples` instead, which
+    has the exact number of objects.
+
+    `by_namespace` also lists every resource in every namespace. That can be thousands of rows, which only the
+    treemap shows.
     """
-    total = size.likely if size else live.bytes
+    file_bytes = size.likely if size else live.bytes
+    counted_bytes = max(live.bytes, 1)
+    whole_for_samples = max(live.bytes, sum(each.bytes for each in samples))
+    kubernetes_resources = {group.resource for group in live.groups.counts}
+    sample_by_resource = {
+        each.group.resource: each for each in samples if each.group.resource in kubernetes_resources
+    }
 
-    def scaled(part: int) -> int:
-        return round(part * total / max(live.bytes, 1))
+    def scaled_to_file(group_bytes: int) -> int:
+        return round(group_bytes * file_bytes / counted_bytes)
 
-    resources = {group.resource for group in live.groups.counts}
-    sample_of = {each.group.resource: each for each in samples if each.group.resource in resources}
-    largest = significant_groups(
-        _row_of_sample(
-            sample_of[group.resource], max(live.bytes, sum(each.bytes for each in samples))
-        )
-        if group.resource in sample_of
-        else ObjectGroup(
-            resource=group.resource,
-            namespace=group.namespace,
-            writer=group.by,
-            objects=count.values,
-            bytes=scaled(count.bytes),
-            percent=100 * count.bytes // max(live.bytes, 1),
-        )
-        for group, count in live.largest()[:MAX_ROWS]
-    )
-    # These rows are key prefixes, not Kubernetes resources.
-    subtrees = frozenset(each.resource for each in largest) - resources
+    rows = []
+    for group, count in live.largest()[:MAX_ROWS]:
+        if group.resource in sample_by_resource:
+            row = _row_of_sample(sample_by_resource[group.resource], whole_for_samples)
+        else:
+            row = ObjectGroup(
+                resource=group.resource,
+                namespace=group.namespace,
+                writer=group.by,
+                objects=count.values,
+                bytes=scaled_to_file(count.bytes),
+                percent=100 * count.bytes // counted_bytes,
+            )
+        rows.append(row)
+    largest = significant_groups(rows)
+    # For the keys of other applications, a row's `resource` is a key prefix.
+    other_prefixes = frozenset(each.resource for each in largest) - kubernetes_resources
     stored = tuple(
         ObjectGroup(
-            group.resource, group.namespace, objects=count.values, bytes=scaled(count.bytes)
+            group.resource, group.namespace, objects=count.values, bytes=scaled_to_file(count.bytes)
         )
         for group, count in (live.by_namespace().items() if by_namespace else ())
     )
     return replace(
         facts,
-        live_bytes=total,
+        live_bytes=file_bytes,
         live_bytes_range=size,
         value_faults=live.faults,
+        # The resources with values that etcdmaint has compressed, and whether those are also encrypted.
         frame_encrypted_by_resource=live.framed,
         stored=stored,
         largest_groups=largest,
-        non_kubernetes_prefixes=subtrees,
-        is_kubernetes=bool(resources),
+        non_kubernetes_prefixes=other_prefixes,
+        is_kubernetes=bool(kubernetes_resources),
         has_helm=any(
-            by == "helm" and name.endswith("secrets") for name, _, by in live.groups.counts
+            group.by == "helm" and group.resource.endswith("secrets")
+            for group in live.groups.counts
         ),
     )
 
 
 def with_writers(facts: DiagnosisFacts, activity: WriteActivity) -> DiagnosisFacts:
     """Return `facts` with the current write rates and top writers, from `activity`, a watch of the writes."""
+    new_bytes_per_second = activity.net_new_bytes * activity.count_to_rate_factor
     return replace(
         facts,
         writers=top_by_writes(activity),
-        # New objects are less than half of the written bytes. The rest replaces values, and becomes history.
-        writes_are_mostly_updates=2 * activity.count_to_rate_factor * activity.net_new_bytes
-        < activity.bytes_per_second,
+        # What is not a new object replaces a value, and so adds to the history.
+        writes_are_mostly_updates=2 * new_bytes_per_second < activity.bytes_per_second,
         most_written_groups=top_by_bytes(activity),
         writes_per_second=activity.writes_per_second,
         bytes_per_second=activity.bytes_per_second,
@@ -144,34 +153,54 @@ def most_history_groups_of(
     `revisions` is a sample: each entry comes with the number of revisions that it represents. `is_of_deletion`
     says whether an entry was left behind by a deletion.
     """
-    deleted_bytes = Counter[Group]()
-    history = ActivityWithTies(SystemClock(), object_reader)
-    last_values: dict[bytes, tuple[Group, bool]] = {}
+    tally = _HistoryTally(object_reader, is_of_deletion)
     for entry, weight in revisions:
-        # The record of a deletion names no writer. It counts as the value before it does.
-        if entry.version or entry.key not in last_values:
-            last_values[entry.key] = history.sample(entry, weight), is_of_deletion(entry)
-        group, is_deleted_value = last_values[entry.key]
-        count = history.groups.setdefault(group, GroupWrites())
-        entry_bytes = round(entry_file_bytes(entry) * weight)
-        deleted_bytes[group] += entry_bytes * is_deleted_value
-        for each in (count, count.keys.setdefault(entry.key, Writes())):
-            each.writes += weight
-            each.bytes += entry_bytes
+        tally.add_revision(entry, weight)
+    rows = top_by_bytes(tally, size)
+    return tuple(replace(each, is_left_by_deletion=tally.is_mostly_deleted(each)) for each in rows)
 
-    def is_deleted(row: ObjectGroup) -> bool:
+
+class _HistoryTally(ActivityWithTies):
+    """Sums up old revisions by group and by key.
+
+    Each old revision was once a write. So this extends the tally of watched writes, and the same code can rank
+    both and name their writers.
+    """
+
+    def __init__(
+        self, object_reader: ObjectReader, is_of_deletion: Callable[[KeyValue], bool]
+    ) -> None:
+        super().__init__(SystemClock(), object_reader)
+        self._is_of_deletion = is_of_deletion
+        self._bytes_left_by_deletion = Counter[Group]()
+        self._last_value_by_key: dict[bytes, tuple[Group, bool]] = {}
+
+    def add_revision(self, entry: KeyValue, weight: float) -> None:
+        """Count a sampled revision that represents `weight` revisions."""
+        # A tombstone (version 0) names no writer, so it counts for the group of the key's previous value.
+        if entry.version or entry.key not in self._last_value_by_key:
+            group = self.sample(entry, weight)
+            self._last_value_by_key[entry.key] = (group, self._is_of_deletion(entry))
+        group, is_left_by_deletion = self._last_value_by_key[entry.key]
+        entry_bytes = round(entry_file_bytes(entry) * weight)
+        if is_left_by_deletion:
+            self._bytes_left_by_deletion[group] += entry_bytes
+        of_group = self.groups.setdefault(group, GroupWrites())
+        of_key = of_group.keys.setdefault(entry.key, Writes())
+        for total in (of_group, of_key):
+            total.writes += weight
+            total.bytes += entry_bytes
+
+    def is_mostly_deleted(self, row: ObjectGroup) -> bool:
         """Return whether deletions have left more than half of this row's bytes."""
         groups = [
             each
-            for each in history.groups
+            for each in self.groups
             if (each.resource, each.by) == (row.resource, row.writer)
             and row.namespace in ("", each.namespace)
         ]
-        row_bytes = sum(history.groups[each].bytes for each in groups)
-        return 2 * sum(deleted_bytes[each] for each in groups) > row_bytes
-
-    rows = top_by_bytes(history, size)
-    return tuple(replace(each, is_left_by_deletion=is_deleted(each)) for each in rows)
+        row_bytes = sum(self.groups[each].bytes for each in groups)
+        return 2 * sum(self._bytes_left_by_deletion[each] for each in groups) > row_bytes
 
 
 def _row_of_sample(sample: ResourceSample, live_bytes: int) -> ObjectGroup:
@@ -181,8 +210,7 @@ def _row_of_sample(sample: ResourceSample, live_bytes: int) -> ObjectGroup:
     the same rule.
     """
     group = sample.group if sample.share > 0.5 else sample.group._replace(by="")
-    # The bytes in the main namespace. If they are not known, go by its share of the objects
-    # (`values_in_namespace`).
+    # The bytes in the main namespace. If they are not known, go by its share of the objects.
     namespace_bytes = (
         sample.namespace_bytes or sample.bytes * sample.values_in_namespace // sample.values
     )

@@ -1,13 +1,13 @@
-"""Gathers the `DiagnosisFacts` of a diagnosis from a running etcd. It changes nothing.
+"""Gathers the facts for `diagnose` from a running etcd. It changes nothing.
 
-The command `diagnose` first takes a *survey*: every member's status and /metrics. `Examination.facts` then
-measures what one member stores, watches the writes for some seconds, and runs the health checks on the result.
-A measurement that fails or takes too long is listed in `DiagnosisFacts.unknown`, and the others go on.
-`conclusions.py` turns the facts into findings.
+The members' statuses and /metrics, which the caller has surveyed, show that etcd is full or slow, but not why.
+So `Examination.facts` measures what one member stores, watches the writes for some seconds, and then runs the
+health checks. The etcd may be in trouble, so a measurement that fails or takes too long is only listed as
+unknown, and the others go on.
 
-A *rescue* compacts and defragments a full etcd, and disarms its alarm NOSPACE. *Quota protection* compacts
-early, and rescues by itself. A *brake* makes the API server deny new objects of one resource for a while. A
-*gateway* is the proxy that compresses values between an API server and etcd.
+`DiagnosisFacts` is immutable, and each `_with_...` method returns a copy with more fields filled in.
+`_measure_member` calls them in order. The survey is brought up to date once, after the watch of the writes, and
+gets the results of the comparisons at the end.
 """
 
 from __future__ import annotations
@@ -17,7 +17,9 @@ import time
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass, field, replace
+from fractions import Fraction
 from statistics import median_low
+from typing import NamedTuple
 
 from etcdmaint.api.names import ETCDMAINT_GROUP
 from etcdmaint.clock import SystemClock
@@ -35,12 +37,13 @@ from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.findings.fragmentation import is_due_for_defrag
 from etcdmaint.diagnosis.findings.gateways import with_gateways
 from etcdmaint.diagnosis.findings.overload import loads_behind
-from etcdmaint.diagnosis.measuring import counts as evidence
+from etcdmaint.diagnosis.measuring import counts
 from etcdmaint.diagnosis.measuring.compactor import history_stays, with_roles
 from etcdmaint.diagnosis.measuring.contents import ContentsReader, best_effort
 from etcdmaint.diagnosis.model.growth import NOISE_BYTES, growth_since
 from etcdmaint.diagnosis.model.pace import (
     HOUR,
+    GrowthRates,
     GrowthSigns,
     TurnoverActivity,
     estimate_growth_rates,
@@ -77,11 +80,16 @@ from etcdmaint.task_group import TaskGroup
 # An overloaded member is slow to give the metrics that show it.
 _METRICS_SECONDS = 4.0
 # Under NOSPACE nobody writes, and the watch only has to time enough reads.
-_WATCH_WHEN_FULL = 1.25
+_WATCH_SECONDS_WHEN_FULL = 1.25
 # So many reads, so many seconds apart, show whether the member struggles.
 _FIRST_READS = 3
-_FIRST_READS_EVERY = 0.02
-_TICKET_HELD = "Another client holds the lock that a rescue takes."
+_FIRST_READS_INTERVAL_SECONDS = 0.02
+# A member has written next to nothing if its puts since its start are below this share of dbSizeInUse.
+_FEW_PUTS_SHARE = Fraction(1, 10)
+# A late compaction is harmless while history is below this share of the live data, and is not urgent while
+# it takes at most this share of the quota.
+_LITTLE_HISTORY_SHARE = Fraction(1, 10)
+_LOCK_IS_HELD = "Another client holds the lock that a rescue takes."
 _CONNECTION_CRD = Location(
     "apiextensions.k8s.io", "customresourcedefinitions", "", f"etcdconnections.{ETCDMAINT_GROUP}"
 )
@@ -96,6 +104,15 @@ class _OneMember(ReaderSource):
 
     async def reader(self) -> RangeReader:
         return RangeReader(self._client)
+
+
+class _Watch(NamedTuple):
+    """The writes that one member has shown, and its metrics just before and after, `seconds` apart."""
+
+    activity: WriteActivity
+    before: MemberMetrics | None
+    after: MemberMetrics | None
+    seconds: float
 
 
 @dataclass(slots=True)
@@ -115,7 +132,7 @@ class Examination:
     watching_seconds: float
     _unknown: list[str] = field(default_factory=list)
     protected: bool | None = None
-    """Whether quota protection is on; None if that is not known."""
+    """Whether etcdmaint's quota protection, which keeps etcd from filling up, is on; None if not known."""
     target: Target = field(default_factory=lambda: Target(seeds=()))
     """What is known of the members' hosts."""
     exits_when_full: bool = False
@@ -131,7 +148,7 @@ class Examination:
         `compare_hashes` compares the members' checksums, and `compare_cache` the API server's cache with etcd.
         """
         has_leader = any(status.leader for _, _, status in self.survey.answers())
-        facts = evidence.facts_from_summary(self.report)
+        facts = counts.facts_from_summary(self.report)
         compacting = frozenset(
             each.name for each in readings(self.survey) if each.latest_metrics.is_compacting
         )
@@ -154,15 +171,7 @@ class Examination:
             facts,
             differences=self.survey.data.differences or self.survey.hash_comparison.differences,
             checks=tuple(_judge_by_old_bytes(each, facts) for each in run_checks(self.survey)),
-            # Members that have started in the last 15 minutes, and whose writes since are under a tenth of
-            # their size in use.
-            just_restarted_members=tuple(
-                each.name
-                for each in readings(self.survey)
-                if (each.uptime or RECENT_SECONDS) < RECENT_SECONDS
-                and 10 * (each.latest_metrics.put_bytes or 0)
-                < (each.latest_metrics.db_size_in_use or 0)
-            ),
+            just_restarted_members=_just_restarted_members(self.survey),
             distant_leader=distant_leader(
                 self.survey.latest_scrape.members,
                 voters,
@@ -185,7 +194,10 @@ class Examination:
         return facts
 
     async def is_overtaken(self, facts: DiagnosisFacts) -> bool:
-        """Return whether a rescue has ended since these facts were gathered, so that they are outdated."""
+        """Return whether a rescue has ended since these facts were gathered, so that they are outdated.
+
+        A rescue is etcdmaint's cure for a full etcd: it compacts, defragments, and disarms NOSPACE.
+        """
         if (
             AlarmKind.NOSPACE in facts.alarms
             and facts.quorum_read_succeeded
@@ -214,7 +226,8 @@ class Examination:
         )
         self.counting_seconds = link.time_limit_for(self.counting_seconds)
         facts = replace(facts, round_trip=link.round_trip_seconds)
-        # The read needs a majority. A plan under NOSPACE leaves the prediction to the rescue.
+        # Past defragmentations predict how long the next one takes. Reading their records needs a majority,
+        # and under NOSPACE the advised rescue makes its own prediction.
         if facts.quorum_read_succeeded and AlarmKind.NOSPACE not in facts.alarms:
             turns = await read_turns_for_advice(self.cluster, SystemClock().now())
             facts = replace(facts, turns=turns)
@@ -222,36 +235,42 @@ class Examination:
         facts = await self._with_leases(facts, sampler)
         metrics = self.survey.latest_scrape.members.get(member_id) or MemberMetrics()
         contents = ContentsReader(
-            client,
-            status.db_size_in_use,
-            self.object_reader,
-            self.counting_seconds,
-            self._unknown,
-            link,
+            client=client,
+            in_use=status.db_size_in_use,
+            object_reader=self.object_reader,
+            seconds=self.counting_seconds,
+            unknown=self._unknown,
+            link=link,
         )
         facts = await contents.add_to(facts, self.report.history, metrics.put_bytes)
         if facts.is_kubernetes:
             facts = await self._with_installed(facts, client)
         facts = replace(facts, has_quota_protection=await self._is_protected(client))
-        every = READ_INTERVAL_SECONDS
+        read_interval = READ_INTERVAL_SECONDS
         if AlarmKind.NOSPACE in facts.alarms and not self.exits_when_full:
-            self.watching_seconds = min(self.watching_seconds, _WATCH_WHEN_FULL)
-            every = _WATCH_WHEN_FULL / ENOUGH_READS
-        written, strays = await asyncio.gather(
-            self._with_writes(facts, member_id, every), self._stray_endpoints()
+            self.watching_seconds = min(self.watching_seconds, _WATCH_SECONDS_WHEN_FULL)
+            read_interval = _WATCH_SECONDS_WHEN_FULL / ENOUGH_READS
+        facts_with_writes, stray_endpoints = await asyncio.gather(
+            self._with_writes(facts, member_id, read_interval), self._stray_endpoints()
         )
-        facts = await contents.with_submitters(replace(written, stray_endpoints=strays))
+        facts = await contents.with_submitters(
+            replace(facts_with_writes, stray_endpoints=stray_endpoints)
+        )
         # Some seconds have passed, so a second reading shows which leases are renewed.
         if facts.lease_sample:
             facts = await self._with_leases(facts, sampler)
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
         facts = await self._with_rescue_signs(facts, client)
-        why = describe_refill_risk(self.survey, self.target, facts.history_bytes or 0)
-        return replace(facts, refill_risk=why)
+        refill_risk = describe_refill_risk(self.survey, self.target, facts.history_bytes or 0)
+        return replace(facts, refill_risk=refill_risk)
 
     async def _with_installed(self, facts: DiagnosisFacts, client: MemberClient) -> DiagnosisFacts:
-        """Add which parts of etcdmaint the Kubernetes of this etcd has."""
+        """Add which parts of etcdmaint the Kubernetes of this etcd has, which affects the advice.
+
+        These are the gateways (proxies that compress values on their way to etcd), the admission policy for
+        brakes (which deny new objects of one resource for a while), and the operator.
+        """
         keyspace = self.object_reader.keyspace
         async with self._best_effort("What gateways have compressed", self.counting_seconds / 2):
             prefix = keyspace.root.decode("utf-8", "replace")
@@ -272,11 +291,20 @@ class Examination:
         with suppress(ClusterNotHealthy):
             # `choose` raises if no member is healthy enough.
             return choose(observation.members, observation.statuses, observation.metrics).id
-        ranked = ((not s.is_learner, s.raft_applied_index, i) for i, _, s in self.survey.answers())
-        return best[2] if (best := max(ranked, default=None)) else None
+        ranked = [
+            (not status.is_learner, status.raft_applied_index, member_id)
+            for member_id, _, status in self.survey.answers()
+        ]
+        if not ranked:
+            return None
+        *_, best_id = max(ranked)
+        return best_id
 
     async def _with_leases(self, facts: DiagnosisFacts, sampler: LeaseSampler) -> DiagnosisFacts:
-        """Sample the leases if the leader's defragmentation may be advised. A second call finds renewals."""
+        """Sample the leases if the leader's defragmentation may be advised. A second call finds renewals.
+
+        That defragmentation moves leadership, and a new leader restarts every lease, so expiring keys pile up.
+        """
         observation = replace(self.survey.observation, metrics=self.survey.latest_scrape.members)
         may_be_defragmented = any(
             is_due_for_defrag(each) or each.usage > NEARLY_FULL_SHARE
@@ -303,21 +331,22 @@ class Examination:
     ) -> DiagnosisFacts:
         """Under NOSPACE, add the signs that a rescue is running. Those of an earlier call stay.
 
-        A *ticket* is a key, written in advance, that replaces the lock while etcd refuses writes.
+        A full etcd refuses the write that takes a lock. So keys that were written in advance, called tickets,
+        serve as the lock of a rescue.
         """
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
         with suppress(EtcdError):
             if facts.quorum_read_succeeded:
                 tickets = await read_tickets(client, timeout=self.counting_seconds)
-                # `facts.held`: quota protection is on hold, and leaves the rescue to a person. `tickets.held`
-                # is something else: a client has the lock now.
+                # Quota protection records a hold if it leaves the rescue to a person. That does not count
+                # while a client has the lock (`tickets.held`).
                 facts = replace(
                     facts, protection_is_on_hold=tickets.hold_is_recorded and not tickets.held
                 )
                 if tickets.held:
                     return replace(
-                        facts, rescue_lock_is_held=True, sign_of_running_rescue=_TICKET_HELD
+                        facts, rescue_lock_is_held=True, sign_of_running_rescue=_LOCK_IS_HELD
                     )
         # Only quota protection writes tickets, and a busy etcd may not answer that read.
         busy = [each.name for each in readings(self.survey) if each.latest_metrics.is_compacting]
@@ -382,85 +411,136 @@ class Examination:
         return statuses
 
     async def _with_writes(
-        self, facts: DiagnosisFacts, member_id: int, every: float
+        self, facts: DiagnosisFacts, member_id: int, read_interval: float
     ) -> DiagnosisFacts:
-        """Add the writers, the growth and the time until etcd is full, and update `survey`.
+        """Add the writers, the growth and the time until etcd is full.
 
-        The writes are watched, and a read is timed `every` so many seconds, between two readings of the
-        metrics. The first reading is taken anew, so that our own counting is not taken for the clients' load.
+        Growth is measured over two spans. The watch of the writes takes a few seconds, and shows who writes.
+        The members' statuses are compared over the whole examination, and show growth even without /metrics.
         """
-        survey_scrape = self.survey.latest_scrape
-        surveyed = {
-            each: metrics for each, metrics in self.survey.latest_scrape.members.items() if metrics
-        }
-        answering = [each for each, _, _ in self.survey.answers()]
-        earlier = await self._scrape([*{*surveyed, *answering}])
+        first_scrape = self.survey.latest_scrape
+        answering_ids = [each for each, _, _ in self.survey.answers()]
+        watch = await self._watch_between_scrapes(facts, member_id, answering_ids, read_interval)
+        facts = counts.with_writers(facts, watch.activity)
+
+        examined_seconds = max(time.time() - first_scrape.at, watch.seconds)
+        statuses = await self._statuses(answering_ids)
+        growth_by_member = growth_since(self.survey, statuses, examined_seconds)
+        growth = growth_by_member[self.survey.observation.name(member_id)]
+        rates = self._growth_rates(
+            facts, watch, first_scrape, file_bytes_per_second=growth.file / examined_seconds
+        )
+        seconds_left, basis = time_left(self.report, rates, watch.activity.seconds)
+        facts = replace(facts, growth=growth_by_member, growth_rates=rates)
+
+        # If etcd has taken in much more than the watch has shown, the writers that we saw are not the cause.
+        by_status = MeasuredWrites(
+            seconds=examined_seconds, put_bytes=None, in_use_growth_bytes=growth.in_use
+        )
+        facts = without_minor_writers(facts, watch.activity, _writes_by_metrics(watch) or by_status)
+        self._unknown += what_was_missed(facts, watch.activity)
+
+        if seconds_left is None:
+            self._note_missing_forecast(facts)
+        else:
+            # The estimate starts from the sizes in the first survey, so the time since then is gone.
+            seconds_left = max(seconds_left - examined_seconds, 0.0)
+        return replace(facts, seconds_until_full=seconds_left, forecast_basis=basis)
+
+    async def _watch_between_scrapes(
+        self, facts: DiagnosisFacts, member_id: int, answering_ids: list[int], read_interval: float
+    ) -> _Watch:
+        """Watch the writes and time some reads, between two scrapes of /metrics, and update `survey`.
+
+        The survey's own scrape cannot serve as the first, or our counting would be taken for the clients' load.
+        """
+        scraped_ids = _metrics_by_member(self.survey.latest_scrape)
+        earlier = await self._scrape([*{*scraped_ids, *answering_ids}])
         async with TaskGroup() as group:
-            timing = self.watching_seconds if facts.quorum_read_succeeded else 0.0
-            reads = group.create_task(time_reads(self.cluster, timing, every))
+            reading_seconds = self.watching_seconds if facts.quorum_read_succeeded else 0.0
+            reads = group.create_task(time_reads(self.cluster, reading_seconds, read_interval))
             activity = await self._watch_writes(facts, member_id)
-        facts = evidence.with_writers(facts, activity)
-        latest = await self._scrape([each for each, metrics in earlier.members.items() if metrics])
+        latest = await self._scrape(list(_metrics_by_member(earlier)))
         self.survey = replace(
             self.survey, earlier_scrape=earlier, latest_scrape=latest, reads=reads.result()
         )
-        seconds = max(latest.at - earlier.at, self.watching_seconds)
-        before = earlier.members.get(member_id)
-        after = latest.members.get(member_id)
-        growth = _in_use_growth(before, after) / seconds
-        elapsed = max(time.time() - survey_scrape.at, seconds)
-        growth_by_member = growth_since(self.survey, await self._statuses(answering), elapsed)
-        by_status = growth_by_member[self.survey.observation.name(member_id)]
-        file_growth = by_status.file / elapsed
+        return _Watch(
+            activity=activity,
+            before=earlier.members.get(member_id),
+            after=latest.members.get(member_id),
+            seconds=max(latest.at - earlier.at, self.watching_seconds),
+        )
+
+    def _growth_rates(
+        self,
+        facts: DiagnosisFacts,
+        watch: _Watch,
+        first_scrape: Scrape,
+        *,
+        file_bytes_per_second: float,
+    ) -> GrowthRates | None:
+        """Estimate how fast live data and history grow, and how much history the compactions leave."""
+        metrics = _metrics_by_member(first_scrape)
         # The member that has run longest has seen most compactions.
-        oldest = min(
-            surveyed, key=lambda each: surveyed[each].process_start_unix_time or 0, default=0
+        oldest_id = min(
+            metrics, key=lambda each: metrics[each].process_start_unix_time or 0, default=0
         )
         signs = GrowthSigns(
-            before=surveyed.get(oldest) or MemberMetrics(),
-            after=latest.members.get(oldest) or MemberMetrics(),
-            at=survey_scrape.at,
-            in_use_growth=growth,
-            file_growth=file_growth,
+            before=metrics.get(oldest_id) or MemberMetrics(),
+            after=self.survey.latest_scrape.members.get(oldest_id) or MemberMetrics(),
+            at=first_scrape.at,
+            in_use_growth=_in_use_growth(watch.before, watch.after) / watch.seconds,
+            file_growth=file_bytes_per_second,
             live=facts.live_bytes or 0,
             old=facts.history_bytes or 0,
             kubernetes=facts.is_kubernetes,
             may_be_protected=facts.has_quota_protection is not False,
         )
-        pace = estimate_growth_rates(self.report, activity, signs)
-        full_in, full_by = time_left(self.report, pace, activity.seconds)
-        # Without /metrics, only the statuses show the growth.
-        measured = MeasuredWrites(
-            seconds=elapsed, put_bytes=None, in_use_growth_bytes=by_status.in_use
-        )
-        if before and after and before.put_bytes is not None and after.put_bytes is not None:
-            put = after.put_bytes - before.put_bytes
-            measured = MeasuredWrites(
-                seconds=seconds, put_bytes=put, in_use_growth_bytes=_in_use_growth(before, after)
-            )
-        facts = without_minor_writers(
-            replace(facts, growth=growth_by_member, growth_rates=pace), activity, measured
-        )
-        self._unknown += what_was_missed(facts, activity)
+        return estimate_growth_rates(self.report, watch.activity, signs)
+
+    def _note_missing_forecast(self, facts: DiagnosisFacts) -> None:
+        """List the time until etcd is full as unknown, unless something else answers that question."""
         snapshot_fills_etcd = any(
             facts.growth_of(each).seconds_until_full < HOUR for each in members_with_snapshot(facts)
         )
-        if (
-            self.report.forecast is None
-            and full_in is None
-            and not (facts.alarms or snapshot_fills_etcd)
-        ):
-            self._unknown.append(
-                "When etcd will be full: that takes hours of measurements. To see those of the operator, "
-                "name etcd only by --connection."
-                + (
-                    f" {facts.growth_rates.description}"
-                    if facts.growth_rates and facts.growth_rates.history_bytes_per_second
-                    else ""
-                )
-            )
-        full_in = full_in and max(full_in - elapsed, 0)
-        return replace(facts, seconds_until_full=full_in, forecast_basis=full_by)
+        if self.report.forecast is not None or facts.alarms or snapshot_fills_etcd:
+            return
+        text = (
+            "When etcd will be full: that takes hours of measurements. To see those of the operator, "
+            "name etcd only by --connection."
+        )
+        if facts.growth_rates and facts.growth_rates.history_bytes_per_second:
+            text += f" {facts.growth_rates.description}"
+        self._unknown.append(text)
+
+
+def _metrics_by_member(scraped: Scrape) -> dict[int, MemberMetrics]:
+    """Return the metrics of those members whose /metrics could be read."""
+    return {member_id: metrics for member_id, metrics in scraped.members.items() if metrics}
+
+
+def _writes_by_metrics(watch: _Watch) -> MeasuredWrites | None:
+    """Return what the member's metrics have counted during the watch; None if they do not tell."""
+    before = watch.before
+    after = watch.after
+    if not (before and after) or before.put_bytes is None or after.put_bytes is None:
+        return None
+    return MeasuredWrites(
+        seconds=watch.seconds,
+        put_bytes=after.put_bytes - before.put_bytes,
+        in_use_growth_bytes=_in_use_growth(before, after),
+    )
+
+
+def _just_restarted_members(survey: Survey) -> tuple[str, ...]:
+    """Return the members that have started in the last 15 minutes, and have taken next to no writes since."""
+    names = []
+    for member in readings(survey):
+        metrics = member.latest_metrics
+        is_young = (member.uptime or RECENT_SECONDS) < RECENT_SECONDS
+        if is_young and (metrics.put_bytes or 0) < _FEW_PUTS_SHARE * (metrics.db_size_in_use or 0):
+            names.append(member.name)
+    return tuple(names)
 
 
 async def _link_to(client: MemberClient) -> RequestPipeline:
@@ -469,7 +549,7 @@ async def _link_to(client: MemberClient) -> RequestPipeline:
     A member whose reads are slow counts as near by: it must not get more requests at once. The reads need a
     majority.
     """
-    timed = await time_member(client, _FIRST_READS, _FIRST_READS_EVERY)
+    timed = await time_member(client, _FIRST_READS, _FIRST_READS_INTERVAL_SECONDS)
     if not timed.seconds:
         return await RequestPipeline.for_member(client)
     # Without the network's part (`network_seconds`), this is the time that the member itself took.
@@ -484,29 +564,32 @@ def _in_use_growth(before: MemberMetrics | None, after: MemberMetrics | None) ->
     if not (before and after and before.db_size_in_use and after.db_size_in_use):
         return 0
     # What was written just before the survey is committed just after it: that is no growth.
-    grown = after.db_size_in_use - before.db_size_in_use
-    moving = before.proposals_applied != after.proposals_applied
-    return grown if moving and grown > NOISE_BYTES else 0
+    grown_bytes = after.db_size_in_use - before.db_size_in_use
+    has_applied_writes = before.proposals_applied != after.proposals_applied
+    return grown_bytes if has_applied_writes and grown_bytes > NOISE_BYTES else 0
 
 
 def _judge_by_old_bytes(check: Check, facts: DiagnosisFacts) -> Check:
-    """Judge a failed compaction check again by the bytes of old revisions, which the check cannot know.
+    """Judge a failed compaction check again by the bytes of old revisions. Return other checks unchanged.
 
-    It passes if they take under a tenth of the live data, unless live data explains too little of the size in
-    use. It stays urgent only if what is in use apart from live data takes over a tenth of the quota. Any other
-    check is returned as it is.
+    The check cannot know those bytes, and history that takes next to no space does no harm. So it passes if
+    history is small beside the live data, and stays urgent only if history may take much of the quota.
+
+    Our sample may have missed history, so we also infer a minimum from dbSizeInUse, allowing for half-empty
+    pages. For example, 1,000 MB in use hold at least 500 MB of data. If 300 MB are live, 200 MB are history.
     """
     member = facts.fullest
-    old = facts.history_bytes
-    if check.name is not CheckName.COMPACTION or not check.has_failed or not member or old is None:
+    history_bytes = facts.history_bytes
+    is_failed_compaction_check = check.name is CheckName.COMPACTION and check.has_failed
+    if not is_failed_compaction_check or not member or history_bytes is None:
         return check
-    non_live_bytes = (member.db_size_in_use or 0) - (facts.live_bytes or 0)
+    in_use_bytes = member.db_size_in_use or 0
+    non_live_bytes = in_use_bytes - (facts.live_bytes or 0)
     if facts.history_omits_deleted_keys:
-        old = max(old, non_live_bytes)
-    if (
-        facts.live_bytes is not None
-        # The second term allows for half-empty pages: only half of the size in use must be explained.
-        and 10 * max(old, (member.db_size_in_use or 0) // 2 - facts.live_bytes) < facts.live_bytes
-    ):
-        return check.name.passed(f"old revisions take only about {format_size(old)}")
-    return replace(check, urgent=check.urgent and 10 * non_live_bytes > (member.quota or 0))
+        history_bytes = max(history_bytes, non_live_bytes)
+    if facts.live_bytes is not None:
+        inferred_history_bytes = in_use_bytes // 2 - facts.live_bytes
+        if max(history_bytes, inferred_history_bytes) < _LITTLE_HISTORY_SHARE * facts.live_bytes:
+            return check.name.passed(f"old revisions take only about {format_size(history_bytes)}")
+    takes_much_of_quota = non_live_bytes > _LITTLE_HISTORY_SHARE * (member.quota or 0)
+    return replace(check, urgent=check.urgent and takes_much_of_quota)

@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
-from etcdmaint.diagnosis.findings.members import connection_failure_finding
+from etcdmaint.diagnosis.findings.connection_failure import connection_failure_finding
 from etcdmaint.diagnosis.measuring.examination import _judge_by_old_bytes
 from etcdmaint.diagnosis.model.pace import (
     GrowthRates,
