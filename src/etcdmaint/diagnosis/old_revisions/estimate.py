@@ -1,12 +1,12 @@
-"""Estimates the old revisions of a member, in rounds, until it is clear who wrote most of them.
+"""Estimates the old revisions of a member by sampling, until it is clear who wrote most of them.
 
 etcd cannot list old revisions without loading them all into its memory. But each one belongs either to a live
-key (`live_keys.py`) or to a deleted key (`deleted_keys.py`). A *round* samples both, and adds them. Each round
-draws anew, so their spread shows how far their mean can be off.
+key (`live_keys.py`) or to a deleted key (`deleted_keys.py`), and both can be sampled. We repeat that in rounds,
+each with new random draws, so that the spread of the rounds shows how far their mean can be off.
 
-The *leader* is the writer with the most bytes of old revisions, and has nothing to do with raft. `live.sampled`
-lists the resources of which only some live keys are known. `link.time_limit_for` lengthens a time
-limit for a distant member.
+The search for deleted keys is costly, and holds up etcd's writes. So live keys are tried alone first, if they
+may explain the size. Otherwise rounds of both kinds go on until more could hardly change the top writer, or
+time is up. After the usual time, a weaker result suffices: that some writer can be named.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from etcdmaint.storage.writes.latest_changes import MAX_CHANGE_BYTES
 _LIVE_DRAWS = 24
 _SEARCH_REQUESTS = 120
 _DELETED_DRAWS = 8
-# If finding the folders takes longer than this, as from afar or on a busy machine, rounds get less effort.
+# If finding the prefixes with deleted keys takes longer, etcd is distant or busy, so rounds get less effort.
 _SLOW_SECONDS = 0.8
 _MIN_EFFORT = 0.3
 _LISTING_SECONDS = 1.0
@@ -88,16 +88,16 @@ class OldRevisionEstimate:
 
     async def _sample(self) -> None:
         """Add rounds: of live keys alone if those explain the history, and otherwise of deleted keys too."""
-        clock = asyncio.get_running_loop().time
-        began = clock()
+        began = asyncio.get_running_loop().time()
         updates = UpdateSampler(self._live, self._history, self._expected_bytes)
         is_costly = self._live.sampled or not self._link.is_known_near
         negligible = _NEGLIGIBLE_IF_COSTLY if is_costly else _NEGLIGIBLE_SHARE
         enough_bytes = (1 - negligible) * self._expected_bytes
+        # `max_stall` is the seconds for which the search for deleted keys may hold up etcd's writes.
         may_search = self._history.reader.max_stall > 0
         if updates.guessed_bytes > enough_bytes or not may_search:
             await self._add_rounds(MIN_ROUNDS, updates, None)
-            if self._is_settled() and self.rounds.bytes > enough_bytes:
+            if self._is_certain_enough_to_end_early() and self.rounds.bytes > enough_bytes:
                 self.is_exact = updates.is_exact
                 self.may_have_missed_keys = False
                 return
@@ -106,12 +106,22 @@ class OldRevisionEstimate:
                 return
             self.rounds = Rounds(self._grouper)
         if self._live.sampled:
-            # No more than a sample needs: any further revision may be the deletion of a million keys.
-            revisions = MAX_CHANGE_BYTES * self._history.kept.length // self._expected_bytes + 1
-            revisions = min(revisions, self._history.kept.length)
-            seconds = self._link.time_limit_for(_LISTING_SECONDS)
-            await self._live.complete(self._history.reader, seconds, revisions)
+            await self._learn_more_live_keys()
             updates = UpdateSampler(self._live, self._history, self._expected_bytes)
+        await self._sample_with_deleted_keys(updates, began)
+
+    async def _learn_more_live_keys(self) -> None:
+        """Look for busy keys that the sample of a large resource has missed, also in the latest revisions."""
+        # Read only as many revisions as hold MAX_CHANGE_BYTES at their mean size, because any further one may
+        # be the deletion of a million keys. With 800 MiB in 100,000 revisions, 8 MiB are about 1,000.
+        revisions = MAX_CHANGE_BYTES * self._history.kept.length // self._expected_bytes + 1
+        revisions = min(revisions, self._history.kept.length)
+        seconds = self._link.time_limit_for(_LISTING_SECONDS)
+        await self._live.complete(self._history.reader, seconds, revisions)
+
+    async def _sample_with_deleted_keys(self, updates: UpdateSampler, began: float) -> None:
+        """Find the key prefixes (folders) with deleted keys, and add rounds until more would not help."""
+        clock = asyncio.get_running_loop().time
         deletions = DeletionSampler(self._live, self._history)
         listed = clock()
         await deletions.find_folders()
@@ -119,8 +129,8 @@ class OldRevisionEstimate:
         # If finding the folders took 1.6 s instead of up to 0.8 s, each round gets half the effort.
         self._effort = max(_SLOW_SECONDS / max(clock() - listed, _SLOW_SECONDS), _MIN_EFFORT)
         await self._add_rounds(MIN_ROUNDS, updates, deletions)
-        while not self._is_settled() and self._may_go_on(clock() - began):
-            # Each revision has probably been visited, so more rounds would hardly find other keys.
+        while not self._is_certain_enough_to_end_early() and self._may_go_on(clock() - began):
+            # Each revision has probably been looked at, so more rounds would hardly find other keys.
             if deletions.has_covered_history and self.has_clear_top_writer:
                 break
             # Most old revisions are probably those of the skipped keys, which no further round finds.
@@ -130,7 +140,7 @@ class OldRevisionEstimate:
         self.may_have_missed_keys = bool(self._live.sampled) or not deletions.has_covered_history
         self.is_exact = updates.is_exact and not deletions.has_found_keys
 
-    def _is_settled(self) -> bool:
+    def _is_certain_enough_to_end_early(self) -> bool:
         """Whether the rounds explain the history, and the rest could not change who leads."""
         unseen = self._expected_bytes - self.rounds.bytes
         if abs(unseen) > _TOLERANCE * self._expected_bytes:
@@ -145,7 +155,7 @@ class OldRevisionEstimate:
             return False
         if seconds < _USUAL_SECONDS:
             return True
-        if self._is_answered():
+        if self._can_name_writer():
             return False
         if self._history.reader.requests < _LEAST_REQUESTS:
             return True
@@ -153,7 +163,7 @@ class OldRevisionEstimate:
             _MAX_SECONDS
         )
 
-    def _is_answered(self) -> bool:
+    def _can_name_writer(self) -> bool:
         """Whether a writer can be named: one clearly leads, and the rounds explain over half of the bytes."""
         return self.has_clear_top_writer and 2 * self.rounds.bytes > self._expected_bytes
 

@@ -1,8 +1,12 @@
 """Keeps the keys that exist now, and samples the old revisions that their updates have left.
 
-`estimate.py` averages several *rounds*, each of which is one separate estimate. In a sample, a key *stands
-for* a number of similar keys that were not read. A key's `version` counts its writes, and is 0 for a deletion.
-`kept` is the revisions that can still be read, from `oldest` to `head`. A *span* is a range of keys.
+Each update leaves the previous value in etcd's file until a compaction. Reading all those values would take too
+long, but a key's `version` counts its writes, so its size and version tell roughly how much it has left.
+
+`LiveKeys` collects the keys. Of a large resource, only a sample is known, in which each key stands for many.
+`UpdateSampler` draws some keys by their guessed old bytes, and reads their old values. A key that is drawn with
+the chance p counts 1 / p times, so a poor guess makes the estimate less precise, but not biased.
+`estimate.py` averages several such estimates, which it calls rounds.
 """
 
 from __future__ import annotations
@@ -16,7 +20,7 @@ from typing import Final, NamedTuple
 
 from etcdmaint.diagnosis.old_revisions.draws import WeightedRows
 from etcdmaint.diagnosis.old_revisions.key_history import (
-    MIN_POINTS,
+    MIN_READS,
     KeyHistory,
     RevisionSample,
     scaled,
@@ -31,7 +35,8 @@ from etcdmaint.storage.writes.latest_changes import latest_changes
 from etcdmaint.storage.writes.watch_cost import present_revision
 
 FOLDS: Final = 4
-"""A sample of live keys is split into so many *folds*. Rounds alternate among them, so its error shows too."""
+"""Keys that stand for others are dealt into so many subsets (folds), and each round uses the next one.
+If all rounds used the same keys, their spread would hide the error of that sample."""
 # Before 3.7, etcd loads the value of each key that it lists. So lists are limited by the values' sizes too.
 _PAGE_KEYS = 128
 _PAGE_BYTES = 4 << 20
@@ -43,19 +48,19 @@ _FEW_KEYS = 64
 # A round reads values of about this size in all, but at least `_MIN_DRAWS`.
 _ROUND_BYTES = 4 << 20
 _MIN_DRAWS = 8
-# A key with this share of all guessed bytes is *heavy*: each round reads it anew, at two points of its life.
-_HEAVY_SHARE = 0.1
-# A key that seems to have most old bytes gets up to so many points. Two cannot tell its writers' shares.
-_DOMINANT_READS = 12
+# A key with this share of all guessed bytes is read anew in each round, because its error matters most.
+_REREAD_ABOVE_SHARE = 0.1
+# A key that seems to have most old bytes gets up to so many reads. Two cannot tell its writers' shares.
+_READS_OF_TOP_KEY = 12
 _LAST_WORD = re.compile(rb"[0-9A-Za-z]+\Z")
 
 
 class LiveKey(NamedTuple):
-    """A key without its value. It has about `size` bytes, and stands for `number` keys."""
+    """A key without its value. It has about `size` bytes, and stands for `stands_for` keys."""
 
     entry: KeyValue
     size: int
-    number: int
+    stands_for: int
 
 
 class LiveKeys:
@@ -66,17 +71,20 @@ class LiveKeys:
         self.sampled = [each for each in sampled if any(part.unread for part in each.parts)]
         self._just_deleted: list[bytes] = []
 
-    def add(self, entry: KeyValue, number: int = 1) -> None:
-        """Note a key that was read with its value, and stands for `number` keys."""
+    def add(self, entry: KeyValue, stands_for: int = 1) -> None:
+        """Note a key that was read with its value, and stands for `stands_for` keys."""
         bare = KeyValue(entry.key, b"", *entry[2:])
-        self.known[entry.key] = LiveKey(bare, len(entry.key) + len(entry.value), number)
+        self.known[entry.key] = LiveKey(bare, len(entry.key) + len(entry.value), stands_for)
 
     def is_sampled(self, key: bytes) -> bool:
         """Whether a key is in a resource of which only a sample is known."""
         return any(_contains(each.span, key) for each in self.sampled)
 
-    def turnover_in(self, span: Span) -> Span | None:
-        """Return the part of a sampled resource in which `complete` has seen deletions, if it saw any."""
+    def span_with_recent_deletions(self, span: Span) -> Span | None:
+        """Return the part of a sampled resource in which `complete` has seen deletions, if it saw any.
+
+        Earlier keys were probably deleted there too, so the search for deleted keys looks there separately.
+        """
         deleted = [key for key in self._just_deleted if _contains(span, key)]
         if not deleted:
             return None
@@ -102,6 +110,7 @@ class LiveKeys:
             windows = latest_changes(reader.member, head, revisions, bounded=True)
             async with aclosing(windows):
                 async for window in windows:
+                    # Each window includes the one before. Keep the latest, since time may run out.
                     changes[:] = window
 
         # A watch mostly waits for etcd, so it runs beside the lists.
@@ -178,17 +187,19 @@ class UpdateSampler:
         ]
         # Keys of one writer tend to have similar sizes and names.
         rewritten.sort(key=lambda each: (each.size.bit_length(), each.entry.key))
-        guesses = [self._guess(each) for each in rewritten]
+        guesses = [self._guess_old_bytes(each) for each in rewritten]
         self.guessed_bytes = sum(guesses)
         self._typical_size = sum(
             each.size * guess / self.guessed_bytes
             for each, guess in zip(rewritten, guesses, strict=True)
         )
         # No rewritten key stands for others, so one fold suffices.
-        is_whole = all(each.number == 1 for each in rewritten)
+        is_whole = all(each.stands_for == 1 for each in rewritten)
         self.is_exact = is_whole and len(rewritten) <= _FEW_KEYS and not live.sampled
         """Whether each round has every rewritten key."""
-        self._folds = [self._fold(rewritten, fold) for fold in range(1 if is_whole else FOLDS)]
+        self._folds = [
+            self._keys_of_fold(rewritten, fold) for fold in range(1 if is_whole else FOLDS)
+        ]
 
     async def sample(self, round_number: int, draws: int) -> RevisionSample:
         """Return one round's estimate, from about so many keys."""
@@ -199,42 +210,42 @@ class UpdateSampler:
         samples = await self._history.reader.link.map_concurrently(self._look_up, drawn)
         return [row for sample in samples for row in sample]
 
-    def _fold(self, rewritten: list[LiveKey], fold: int) -> WeightedRows[LiveKey]:
+    def _keys_of_fold(self, rewritten: list[LiveKey], fold: int) -> WeightedRows[LiveKey]:
         """Return the keys that stand for themselves, and one fold of those that stand for others too."""
         rows = [
-            each if each.number == 1 else each._replace(number=each.number * FOLDS)
+            each if each.stands_for == 1 else each._replace(stands_for=each.stands_for * FOLDS)
             for place, each in enumerate(rewritten)
-            if each.number == 1 or place % FOLDS == fold
+            if each.stands_for == 1 or place % FOLDS == fold
         ]
-        return WeightedRows(rows, [self._guess(each) for each in rows])
+        return WeightedRows(rows, [self._guess_old_bytes(each) for each in rows])
 
-    def _guess(self, key: LiveKey) -> float:
-        """Guess the old bytes, as if the key had been written at an even rate."""
+    def _guess_old_bytes(self, key: LiveKey) -> float:
+        """Guess the bytes of a key's old revisions, from its size and its updates since the compaction."""
         entry = key.entry
         life = max(entry.mod_revision - entry.create_revision, 1)
         kept_share = min((entry.mod_revision - self._history.kept.oldest) / life, 1)
-        # An old key's writes may all be recent, so take the square root: if a quarter of its life is kept,
-        # half of its updates count.
+        # Suppose that a quarter of its life is after the compaction. With even writes, a quarter of its
+        # updates are kept, but after a recent burst nearly all. The square root lies in between, at a half.
         updates = max((entry.version - 1) * kept_share**0.5, 1)
-        return float(key.number * updates * file_bytes(key.size))
+        return float(key.stands_for * updates * file_bytes(key.size))
 
     async def _look_up(self, drawn: tuple[LiveKey, float]) -> RevisionSample:
         """Return a drawn key's old revisions, scaled to all keys that it stands for."""
-        key, stands_for = drawn
+        key, draw_factor = drawn
         name = key.entry.key
-        # A light key's sample is reused in later rounds. A heavy key is read anew in each.
-        is_heavy = self._guess(key) > _HEAVY_SHARE * self.guessed_bytes
-        if is_heavy or name not in self._looked_up:
+        # The sample of a key with a small share is reused in later rounds, to save requests.
+        is_large_share = self._guess_old_bytes(key) > _REREAD_ABOVE_SHARE * self.guessed_bytes
+        if is_large_share or name not in self._looked_up:
             last: KeyValue | None = key.entry
             if key.entry.mod_revision > self._history.kept.head:
                 # Later writes are not in the size that is to be explained.
                 last = await self._history.reader.key(name, self._history.kept.head, keys_only=True)
-            reads = MIN_POINTS if is_heavy else 1
-            if 2 * self._guess(key) > max(self.guessed_bytes, self._expected_bytes):
-                reads = _DOMINANT_READS
+            reads = MIN_READS if is_large_share else 1
+            if 2 * self._guess_old_bytes(key) > max(self.guessed_bytes, self._expected_bytes):
+                reads = _READS_OF_TOP_KEY
             sample = await self._history.replaced_by_updates(last, reads) if last else []
             self._looked_up[name] = sample
-        return scaled(self._looked_up[name], stands_for * key.number)
+        return scaled(self._looked_up[name], draw_factor * key.stands_for)
 
 
 def _contains(span: Span, key: bytes) -> bool:

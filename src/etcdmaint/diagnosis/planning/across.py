@@ -1,8 +1,11 @@
-"""Makes the steps of all findings fit together, as the last stage of `conclusions.findings_of`. Pure.
+"""Makes the advised steps of all findings fit together, as the last stage of a diagnosis. Pure.
 
-Each finding has chosen its steps without knowing the others. The rules here remove duplicates, reorder, and add
-warnings. They go by a step's `StepEffect` and `StepPurpose`, never by its text. An `StepGroup` is a step
-together with its warnings, notes, sequels and alternatives.
+Each finding has chosen its steps without knowing the others. Followed as they are, they could defragment twice,
+defragment before a compaction, or restart a member that the majority needs. So the rules here remove
+duplicates, reorder, and add warnings.
+
+The rules never read a step's text. They go by what it does to etcd (`StepEffect`), and by its role in the plan,
+such as preparation or cure (`StepPurpose`). A step moves with its notes and warnings, as a `StepGroup`.
 """
 
 from __future__ import annotations
@@ -28,13 +31,7 @@ def reconcile_findings(facts: DiagnosisFacts, findings: Sequence[Finding]) -> tu
     """Make the findings' steps fit together, and put the worst finding first."""
     findings = sorted(findings, key=_urgency)
     advice_lists = [group_steps(each.steps) for each in findings]
-    # The finding on space has weighed the most, so its steps are those that stay.
-    ranked = [
-        advice_lists[n]
-        for n in sorted(range(len(advice_lists)), key=lambda n: _precedence(findings[n]))
-    ]
-    for effect in (StepEffect.DEFRAGMENTS, StepEffect.RAISES_QUOTA):
-        _only_in_one(ranked, effect)
+    _remove_duplicates(findings, advice_lists)
     # If a defragmentation alone makes room, it need not wait for a compaction, which loses history.
     if not (facts.fullest and defragmentation_suffices(SpaceAnalysis(facts, facts.fullest))):
         _compact_first(advice_lists)
@@ -45,6 +42,14 @@ def reconcile_findings(facts: DiagnosisFacts, findings: Sequence[Finding]) -> tu
         )
         for finding, advice in zip(findings, advice_lists, strict=True)
     )
+
+
+def _remove_duplicates(findings: Sequence[Finding], advice_lists: _AdviceByFinding) -> None:
+    """Leave defragmentations and new quotas in only one finding each. This edits the lists in place."""
+    # Among urgent findings, that on space has weighed the most facts, so its steps are those that stay.
+    pairs = sorted(zip(findings, advice_lists, strict=True), key=lambda pair: _precedence(pair[0]))
+    for effect in (StepEffect.DEFRAGMENTS, StepEffect.RAISES_QUOTA):
+        _only_in_one([advice for _, advice in pairs], effect)
 
 
 def _urgency(finding: Finding) -> tuple[int, bool]:
@@ -87,13 +92,14 @@ def _compact_first(lists: _AdviceByFinding) -> None:
     if compacting is None:
         return
     for advice in takewhile(lambda each: each is not compacting, lists):
-        for shrink in _with_effect(advice, StepEffect.DEFRAGMENTS):
+        for defragmentation in _with_effect(advice, StepEffect.DEFRAGMENTS):
             if _with_effect(advice, StepEffect.RESTORES_MEMBER):
-                # It was only offered in case there is no other way to make room.
-                advice.remove(shrink)
+                # This finding is about bringing a member back. It offered the defragmentation only in case
+                # nothing else makes room, and the later finding does.
+                advice.remove(defragmentation)
             else:
                 first = _with_effect(compacting, StepEffect.COMPACTS)[0]
-                advice.insert(advice.index(shrink), first.as_role(shrink.role))
+                advice.insert(advice.index(defragmentation), first.as_role(defragmentation.role))
 
 
 def _writer_first(advice: list[StepGroup]) -> list[StepGroup]:
@@ -106,28 +112,42 @@ def _writer_first(advice: list[StepGroup]) -> list[StepGroup]:
     return first + [each for each in advice if each not in first]
 
 
+def _interrupts_members(group: StepGroup) -> bool:
+    """Whether the step is a restart, a defragmentation, or a rescue without NOSPACE, which block members."""
+    step = group.main_step
+    is_rescue_without_alarm = bool(step.call and step.call.without_alarm)
+    return (
+        group.has_effect(StepEffect.RESTARTS_MEMBERS)
+        or step.effect is StepEffect.DEFRAGMENTS
+        or is_rescue_without_alarm
+    )
+
+
 def _majority_first(facts: DiagnosisFacts, advice: list[StepGroup]) -> Iterator[AdviceStep]:
     """Yield the steps, with missing members brought back before the others restart or are blocked.
 
-    Only a rescue under NOSPACE does not wait for that.
+    With one of three members down, interrupting another ends the majority. So the missing member's return is
+    advised once, before the first such step, and the first restart gets a warning. Only a rescue under NOSPACE
+    (compact, defragment and disarm) does not wait, since etcd refuses writes already.
     """
-    is_back = is_warned = False
+    is_return_advised = is_restart_warned_of = False
     for each in advice:
-        is_back |= each.has_effect(StepEffect.RESTORES_MEMBER)
-        stalls = (
-            each.has_effect(StepEffect.RESTARTS_MEMBERS)
-            or each.main_step.effect is StepEffect.DEFRAGMENTS
-        )
-        stalls |= bool(each.main_step.call and each.main_step.call.without_alarm)
+        is_return_advised |= each.has_effect(StepEffect.RESTORES_MEMBER)
         # Empty unless the voters that answer are only just a majority, which one more absence would end.
-        before = list(members.steps_before_restart(facts, each.role)) if stalls else []
-        if before and not is_back:
-            is_back = True
-            yield from (step for step in before if step.role is not StepPurpose.WARNING)
+        precautions = (
+            list(members.steps_before_restart(facts, each.role))
+            if _interrupts_members(each)
+            else []
+        )
+        if precautions and not is_return_advised:
+            is_return_advised = True
+            yield from (step for step in precautions if step.role is not StepPurpose.WARNING)
         for step in each.steps:
-            if StepEffect.RESTARTS_MEMBERS in step.effect and not is_warned:
-                is_warned = True
-                yield from (warning for warning in before if warning.role is StepPurpose.WARNING)
+            if StepEffect.RESTARTS_MEMBERS in step.effect and not is_restart_warned_of:
+                is_restart_warned_of = True
+                yield from (
+                    warning for warning in precautions if warning.role is StepPurpose.WARNING
+                )
             yield step
 
 

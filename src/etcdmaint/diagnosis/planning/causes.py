@@ -1,22 +1,14 @@
 """Finds the reason why etcd is full or fills, and the steps that remove that cause. Pure.
 
-`space.py` and `host_steps.py` call `cause_of`. It tries the special cases in `_CAUSES`, each of which returns
-None if it does not apply. Otherwise it blames a *part* of the file, such as live data, old revisions or free
-pages. A *rescue* compacts, defragments, and disarms the alarm NOSPACE. A *flood* is a stream of new objects
-that fills etcd. A *ticket* is the key that replaces the lock while etcd refuses writes.
+A full etcd can be rescued: compacted, defragmented, and its NOSPACE alarm disarmed. But that frees only old
+revisions and free pages. Live data needs a deletion or a larger quota, and a busy writer fills etcd again.
 
-The rules ask a `SpaceAnalysis` of the fullest member:
+`cause_of` first tries the special cases in `_CAUSES`, in which the file's contents would mislead or are not
+known. Otherwise `_by_part` blames a part of the file, such as live data or old revisions. The functions after
+it put that into words, and then choose the steps.
 
-- `nospace_armed`: NOSPACE is armed. `is_nearly_full`: the file takes over 80 % of the quota, which
-  raises the finding.
-- `contents_are_known`: enough was read to know what the file contains.
-- `excess`: the largest group of objects, if there is certainly too much live data.
-- `reclaiming_suffices`: a compaction and a defragmentation end the finding. `rescue_suffices`: they certainly
-  get below 90 % of the quota, where NOSPACE can be disarmed.
-- The part `SURPLUS` is the pages in use that another member does not need for the same data.
-
-`facts.file` is set if a database file was read, and `facts.is_stopped_members_file` if that is a
-stopped member's own.
+Three shares of the quota recur. Below 90 %, a rescue disarms NOSPACE. Below 80 %, etcd is no longer reported
+as nearly full. A deletion aims at 70 %, so that some room is left.
 """
 
 from __future__ import annotations
@@ -101,11 +93,11 @@ def cause_of(space: SpaceAnalysis) -> SpaceCause:
     """Return the first cause that applies. A writer that floods etcd is named in addition to any other."""
     cause = next(filter(None, (each(space) for each in _CAUSES)), None) or _by_part(space)
     growing = space.facts.most_written_groups
+    # `_present_writer` passes on this very tuple. Equal groups from another rule do not describe the writes.
     is_of_present_writes = cause.evidence is growing
     cause = replace(cause, evidence=writers.worth_naming(cause.evidence))
-    # `writers_must_stop`: the watched writes fill etcd soon.
-    # `most_written_groups` has their groups, the largest first.
-    if not (space.writers_must_stop and growing) or is_of_present_writes:
+    is_filled_soon_by_known_writer = space.writers_must_stop and bool(growing)
+    if not is_filled_soon_by_known_writer or is_of_present_writes:
         return cause
     already_named = cause.evidence[:1] if writers.describe_main_source(cause.evidence, "in") else ()
     if (growing[0].resource, growing[0].writer) not in [
@@ -162,7 +154,7 @@ def _present_writer(space: SpaceAnalysis) -> SpaceCause | None:
 
 
 def _reported_writer(space: SpaceAnalysis) -> SpaceCause | None:
-    """Blame the flood that the operator reports, while etcd still has room."""
+    """Blame the flood of new objects that the operator reports, while etcd still has room."""
     # `reported_flood_groups` is the source that the operator names, and `flooded_groups` the stored groups that
     # match it.
     if space.nospace_armed or space.is_nearly_full or not space.facts.only_operator_sees_flood:
@@ -174,7 +166,7 @@ def _reported_writer(space: SpaceAnalysis) -> SpaceCause | None:
 
 
 def _not_counted(space: SpaceAnalysis) -> SpaceCause | None:
-    """Advise a count first if the contents are unknown, unless free or surplus pages explain enough.
+    """Advise a count first if the contents are unknown, unless etcd's own sizes explain enough.
 
     If the file is full of live data, a compaction and a defragmentation would only block the members.
     """
@@ -231,6 +223,7 @@ def _unknown_quota(space: SpaceAnalysis) -> SpaceCause | None:
     return SpaceCause(text, space.facts.largest_groups, (raise_quota, _RESCUE_AGAIN))
 
 
+# The first that returns a cause wins, so those that explain the situation precede those that judge the file.
 _CAUSES = (
     _dropped_by_rescue,
     _outlived_alarm,
@@ -309,7 +302,7 @@ def _describe_unexplained(space: SpaceAnalysis) -> str:
 
 
 def _describe_surplus(space: SpaceAnalysis) -> str:
-    """Say why the member needs more pages than another for the same data."""
+    """Say why the member has surplus pages: more in use than another needs for the same data."""
     facts = space.facts
     member = space.member
     leaner = snapshots.leanest_member(facts, member) or member
@@ -366,40 +359,48 @@ def _against_part(space: SpaceAnalysis) -> Iterator[AdviceStep]:
         )
     elif _snapshot_would_explain(space):
         yield _READ_SNAPSHOT
-    may_not_fit = space.nospace_armed and not space.rescue_suffices
     if space.excess_live_group:
-        yield from (steps := _against_excess(space, space.excess_live_group))
+        steps = _against_excess_live_data(space, space.excess_live_group)
+        yield from steps
         is_later = _rescue_goes_first(space) or why_nospace_blocks_deletion(
             facts, space.excess_live_group
         )
         # The deletion then comes after the rescue, which therefore does not give its space back.
         if is_later and any(StepEffect.DELETES in each.effect for each in steps):
             yield _SHRINK_LATER
-    elif finished := _finished_runs(space):
+    elif finished := _workflow_runs_to_purge(space):
         yield from steps_against_excess_live_data(
             facts, finished, StepPurpose.FOLLOW_UP, _bytes_above_target(space)
         )
         yield _SHRINK_LATER
     elif part not in RECLAIMABLE:
-        # The blamed part stays after a compaction and a defragmentation, so offer a larger quota. That comes
-        # first in two cases: a stopped member's rescue, which takes long, may not suffice; or etcd still takes
-        # writes, and has too much live data for those two commands to end the finding.
-        quota_goes_first = may_not_fit and facts.is_stopped_members_file
-        quota_goes_first |= not (space.nospace_armed or space.reclaiming_suffices) and part == LIVE
-        yield cures.raise_quota_step(
-            facts,
-            "If all of it is needed",
-            StepPurpose.CURE if quota_goes_first else StepPurpose.FOLLOW_UP,
-        )
-        if may_not_fit and not quota_goes_first:
-            yield _RESCUE_AGAIN
-        elif (
-            quota_goes_first
-            and facts.live_bytes_are_sampled
-            and space.live_data_exceeds(space.live_bytes_range.likely, TARGET_USAGE)
-        ):
-            what = "Before you delete any of it instead, confirm the sample"
-            yield _count(facts, what, StepPurpose.FOLLOW_UP)
+        yield from _offer_larger_quota(space)
+
+
+def _offer_larger_quota(space: SpaceAnalysis) -> Iterator[AdviceStep]:
+    """Yield a larger quota, for a part of the file that stays after a compaction and a defragmentation.
+
+    It is usually a follow-up. It comes first if a stopped member's rescue, which takes long, may not suffice,
+    or if etcd still takes writes, and has too much live data for those two commands to end the finding.
+    """
+    facts = space.facts
+    rescue_may_fail = space.nospace_armed and not space.rescue_suffices
+    slow_rescue_may_fail = rescue_may_fail and facts.is_stopped_members_file
+    stays_nearly_full = (
+        not (space.nospace_armed or space.reclaiming_suffices) and space.blamed_part == LIVE
+    )
+    quota_goes_first = slow_rescue_may_fail or stays_nearly_full
+    role = StepPurpose.CURE if quota_goes_first else StepPurpose.FOLLOW_UP
+    yield cures.raise_quota_step(facts, "If all of it is needed", role)
+    if rescue_may_fail and not quota_goes_first:
+        yield _RESCUE_AGAIN
+    elif (
+        quota_goes_first
+        and facts.live_bytes_are_sampled
+        and space.live_data_exceeds(space.live_bytes_range.likely, TARGET_USAGE)
+    ):
+        what = "Before you delete any of it instead, confirm the sample"
+        yield _count(facts, what, StepPurpose.FOLLOW_UP)
 
 
 def _snapshot_would_explain(space: SpaceAnalysis) -> bool:
@@ -412,7 +413,7 @@ def _snapshot_would_explain(space: SpaceAnalysis) -> bool:
     )
 
 
-def _finished_runs(space: SpaceAnalysis) -> ObjectGroup | None:
+def _workflow_runs_to_purge(space: SpaceAnalysis) -> ObjectGroup | None:
     """Return the largest objects if they are workflow runs whose purge brings etcd down to 70 % full.
 
     Giving space back ends the finding, but leaves little room, and such runs do not expire.
@@ -429,7 +430,7 @@ def _finished_runs(space: SpaceAnalysis) -> ObjectGroup | None:
     ):
         return None
     largest = facts.largest_groups[0]
-    # The row of a kind that can be *disposable*: deleting such objects is known to set nothing off.
+    # Objects are disposable if deleting them is known to set nothing off.
     disposable_kind = disposable_kind_of(largest)
     gain = sum(disposable_bytes(each) or 0 for each in groups_to_purge(facts, largest))
     return (
@@ -454,19 +455,19 @@ def _rescue_goes_first(space: SpaceAnalysis) -> bool:
     return space.nospace_armed and space.rescue_suffices and not space.facts.is_stopped_members_file
 
 
-def _worth_deleting(space: SpaceAnalysis, excess: ObjectGroup) -> float:
-    """Return the bytes that the disposable objects of `excess` have to free for their purge to come first.
+def _min_bytes_for_purge(space: SpaceAnalysis, excess: ObjectGroup) -> float:
+    """Return the bytes that a purge of the largest group's disposable objects must free to be advised first.
 
     It must bring etcd down to 80 % of the quota, which ends the finding. It must also bring it down to 70 %, or
-    else free half of the group. A group that is wholly disposable is exempt. This does not decide whether a
-    deletion is advised at all: one of unknown gain, or of leases or users, is advised regardless.
+    else free half of the group. With a quota of 1000 MB and 900 MB that no rescue frees, that is 100 MB for a
+    group of 150 MB, 150 MB for one of 300 MB, and never more than 200 MB. A wholly disposable group is exempt.
     """
-    ends_it = space.unreclaimable_bytes - NEARLY_FULL_SHARE * space.quota
-    leaves_room = _bytes_above_target(space)
-    return max(ends_it, min(leaves_room, (group_bytes(excess) or 0) / 2))
+    to_end_finding = space.unreclaimable_bytes - NEARLY_FULL_SHARE * space.quota
+    to_reach_target = _bytes_above_target(space)
+    return max(to_end_finding, min(to_reach_target, (group_bytes(excess) or 0) / 2))
 
 
-def _against_excess(space: SpaceAnalysis, excess: ObjectGroup) -> list[AdviceStep]:
+def _against_excess_live_data(space: SpaceAnalysis, excess: ObjectGroup) -> list[AdviceStep]:
     """Return the steps against too much live data. A deletion is left out if it is known to free too little."""
     facts = space.facts
     role = StepPurpose.CURE
@@ -474,7 +475,7 @@ def _against_excess(space: SpaceAnalysis, excess: ObjectGroup) -> list[AdviceSte
     if _rescue_goes_first(space):
         facts = replace(facts, alarms=frozenset())
         role = StepPurpose.FOLLOW_UP
-    steps = steps_against_excess_live_data(facts, excess, role, _worth_deleting(space, excess))
+    steps = steps_against_excess_live_data(facts, excess, role, _min_bytes_for_purge(space, excess))
     gains = [each.expected_bytes_gained for each in steps if StepEffect.DELETES in each.effect]
     # Keep the steps if the deletion's gain is unknown, or brings etcd down to 80 % of the quota.
     if gains and (

@@ -1,20 +1,16 @@
-"""Builds the steps for a full member that does not answer, on a host whose installer is known. Pure.
+"""Builds the steps for a full member that does not answer, from its database file on this host. Pure.
 
-`space.py` calls `steps_for_stopped_member`, with facts that were read from the member's file. The *installer*
-is what has set etcd up, such as kubeadm or k3s.
-Its *server* is a service that starts etcd, as k3s and RKE2 have.
+The usual advice is a rescue: compact, defragment, and disarm NOSPACE. That needs a running etcd. Plain etcd, as
+under kubeadm, starts while it is full, so it only has to be started first. But k3s and RKE2 start etcd from
+their own service, the server, which exits while etcd is full.
 
-etcd starts while it is full, so its plan is that of a running one. Such a server does not start. It gets a
-larger quota first, which needs no other program. The alternative is to run a plain etcd and to *rescue* that:
-to compact it, defragment it, and disarm NOSPACE.
-
-`space` is the analysis of that file. Its `excess_live_group` is the largest group of objects, if there
-is too much live data. Its `rescue_suffices` if a compaction and a defragmentation certainly leave enough room
-to disarm NOSPACE.
+Such a server gets a larger quota first, because that needs no other program (`_raise_quota`). The alternative
+is to stop it, and to rescue a plain etcd that runs on its data (`_keep_quota`).
 """
 
 from __future__ import annotations
 
+import math
 import shlex
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -41,6 +37,7 @@ _LOST_HOSTS = AdviceStep(
     "If most of their hosts are gone for good, see docs/runbooks/LostMajority.md.",
     role=StepPurpose.NOTE,
 )
+_MIB = 1 << 20
 _WHAT_IS_LEFT = "See what is left to do, and how to give the space back:"
 
 
@@ -54,34 +51,26 @@ def exiting_server(space: SpaceAnalysis) -> EtcdInstaller | None:
 def steps_for_stopped_member(space: SpaceAnalysis) -> tuple[AdviceStep, ...]:
     """Return the steps for the host's member, which is under NOSPACE or will be at its next write."""
     facts = space.facts
-    assert facts.file is not None
-    # Plan as for a member that runs again. With a checksum, the file counts as a snapshot of a running etcd.
-    started = SpaceAnalysis(
-        replace(facts, file=replace(facts.file, has_checksum=True)), space.member
-    )
+    started = _as_if_running(space)
     cause = cause_of(started)
     usual_steps = space_steps.steps_under_nospace(started, cause)
     installer = facts.installer
-    if (
-        installer
-        and installer.server
-        and is_well_below_quota(space.member.db_size, space.member.quota)
-    ):
-        return tuple(
-            _as_sequence(
-                _start_with_room(space, installer.name, installer.server), StepPurpose.CURE
-            )
-        )
-    # No server exits because of this file, so the member only has to be started.
-    if not (installer and installer.server and exiting_server(space)):
-        return (*_ask_others(facts), *_start(facts), *usual_steps)
+    start_as_usual = (*_ask_others(facts), *_start(facts), *usual_steps)
+    if not (installer and installer.server):
+        return start_as_usual
+    if is_well_below_quota(space.member.db_size, space.member.quota):
+        steps = _start_with_room(space, installer.name, installer.server)
+        return tuple(_as_sequence(steps, StepPurpose.CURE))
+    if not exiting_server(space):
+        return start_as_usual
     # The installer's settings may have a larger quota already, which waits for a restart.
     new_quota = max(_quota_that_fits(space), installer.pending_quota)
-    raised = replace(started.facts, alarms=frozenset(), raised_quota=new_quota)
+    # The later steps run once etcd has that quota and no alarm, so they are planned for that state.
+    facts_after_raise = replace(started.facts, alarms=frozenset(), raised_quota=new_quota)
     raising_quota = (
         *_ask_others(facts),
         *_raise_quota(space, installer, new_quota),
-        *_remove_cause(started, raised, cause),
+        *_remove_cause(started, facts_after_raise, cause),
     )
     keeping_quota = _keep_quota(started, cause, installer, installer.server)
     prevention = (each for each in group_steps(usual_steps) if each.role is StepPurpose.PREVENTION)
@@ -92,10 +81,21 @@ def steps_for_stopped_member(space: SpaceAnalysis) -> tuple[AdviceStep, ...]:
     )
 
 
-def _as_sequence(steps: Iterable[AdviceStep], role: StepPurpose) -> Iterator[AdviceStep]:
-    """Give the first numbered step the `role`, and make the others its sequels.
+def _as_if_running(space: SpaceAnalysis) -> SpaceAnalysis:
+    """Return the analysis as it applies once the member runs again, which is when the usual steps are taken.
 
-    Each needs the one before it, and no rule of the plan parts a step from its sequels.
+    The planners recognize a stopped member by its file's lack of a checksum, which only a snapshot of a
+    running etcd has. So we pretend that it has one.
+    """
+    facts = space.facts
+    assert facts.file is not None
+    return SpaceAnalysis(replace(facts, file=replace(facts.file, has_checksum=True)), space.member)
+
+
+def _as_sequence(steps: Iterable[AdviceStep], role: StepPurpose) -> Iterator[AdviceStep]:
+    """Give the first numbered step the `role`, and mark the others as its continuation (SEQUEL).
+
+    Each step needs the one before it. Plans are reordered later, but a step always moves with its sequels.
     """
     for step in steps:
         is_numbered = step.role not in (StepPurpose.NOTE, StepPurpose.WARNING)
@@ -103,7 +103,7 @@ def _as_sequence(steps: Iterable[AdviceStep], role: StepPurpose) -> Iterator[Adv
         role = StepPurpose.SEQUEL if is_numbered else role
 
 
-def _other_count(facts: DiagnosisFacts) -> int:
+def _other_member_count(facts: DiagnosisFacts) -> int:
     """Return how many other members the file lists."""
     return max(len(facts.file.members) - 1, 0) if facts.file else 0
 
@@ -113,7 +113,7 @@ def _ask_others(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
 
     From this host, often only its own member is reached. The others may have been healed while it was down.
     """
-    if _other_count(facts):
+    if _other_member_count(facts):
         yield AdviceStep(
             f"First run `{facts.command('status')}` on another member's host. If etcd takes writes there, skip "
             "this plan. Then start only this member, with a quota that is larger than its file and no smaller "
@@ -124,17 +124,18 @@ def _ask_others(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
 
 def _start(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
     """Yield the step that starts the members, for an etcd that starts although it is full."""
-    who = "this member, and each other that is down" if _other_count(facts) else "the member"
+    who = "this member, and each other that is down" if _other_member_count(facts) else "the member"
     yield AdviceStep(
         f"Start {who}. A full etcd still starts. If it does not stay up, read its log, and check its liveness "
         "probe: /health fails under NOSPACE, and /health?exclude=NOSPACE&serializable=true does not.",
         role=StepPurpose.PREPARATION,
         effect=StepEffect.RESTORES_MEMBER,
     )
-    yield from [_LOST_HOSTS] if _other_count(facts) else ()
+    if _other_member_count(facts):
+        yield _LOST_HOSTS
 
 
-def _missing_room(space: SpaceAnalysis, quota: int) -> int:
+def _missing_disk_bytes(space: SpaceAnalysis, quota: int) -> int:
     """Return the bytes that the volume lacks for a file at this quota and one copy; 0 if that is not known.
 
     A defragmentation copies the file. At each start, the server also copies the write-ahead log.
@@ -150,14 +151,15 @@ def _missing_room(space: SpaceAnalysis, quota: int) -> int:
 def _quota_that_fits(space: SpaceAnalysis) -> int:
     """Return the usual larger quota, or on a tight disk the least in which the file has room."""
     usual = cures.larger_quota(space.facts)
-    # The file may take 80 % of it. The two minus signs round up to a whole MiB.
-    least = -int(-max(space.db_size, space.quota) / NEARLY_FULL_SHARE // (1 << 20)) << 20
-    return min(usual, least) if _missing_room(space, usual) else usual
+    # The file may take 80 % of the new quota, which is rounded up to a whole MiB.
+    least_bytes = max(space.db_size, space.quota) / NEARLY_FULL_SHARE
+    least = math.ceil(least_bytes / _MIB) * _MIB
+    return min(usual, least) if _missing_disk_bytes(space, usual) else usual
 
 
 def _free_disk(space: SpaceAnalysis, quota: int) -> Iterator[AdviceStep]:
     """Yield a step that frees disk space, if the volume is too small for this quota."""
-    if missing := _missing_room(space, quota):
+    if missing := _missing_disk_bytes(space, quota):
         yield AdviceStep(
             f"Free {format_size(missing)} on the volume of etcd's data directory, or enlarge it. "
             "Otherwise it could fill up. Delete nothing in that directory (docs/runbooks/VolumeFull.md).",
@@ -181,7 +183,7 @@ def _raise_quota(space: SpaceAnalysis, installer: EtcdInstaller, size: int) -> I
     yield AdviceStep(
         f"Restart {installer.name}:", installer.restart, effect=StepEffect.RESTARTS_MEMBERS
     )
-    if _other_count(facts):
+    if _other_member_count(facts):
         yield AdviceStep(
             "Take the last two steps on each other server that does not stay up, without waiting for this "
             "one. Once those are back, take them on the rest, one at a time, until each is back with its new "
@@ -207,7 +209,7 @@ def _start_with_room(
         server.start,
         effect=StepEffect.RESTORES_MEMBER,
     )
-    if _other_count(facts):
+    if _other_member_count(facts):
         yield AdviceStep(
             "The other servers may still be full. On each that does not stay up, follow the plan of:",
             facts.command("diagnose"),
@@ -219,8 +221,9 @@ def _start_with_room(
 
 
 def _rescue_if_armed(facts: DiagnosisFacts) -> AdviceStep:
+    which = "every" if _other_member_count(facts) else "the"
     return facts.step(
-        f"Wait until `{facts.command('status')}` shows {'every' if _other_count(facts) else 'the'} member. "
+        f"Wait until `{facts.command('status')}` shows {which} member. "
         "Only if it still shows NOSPACE, rescue etcd. Only old revisions are lost:",
         advised_run(facts, AdvisedCommand.RESCUE),
     )
@@ -239,20 +242,25 @@ def _stop_writer(facts: DiagnosisFacts, cause: SpaceCause) -> Iterator[AdviceSte
 
 
 def _remove_cause(
-    space: SpaceAnalysis, raised: DiagnosisFacts, cause: SpaceCause
+    space: SpaceAnalysis, facts_after_raise: DiagnosisFacts, cause: SpaceCause
 ) -> Iterator[AdviceStep]:
     """Yield the steps after the raise: stop the writer, and delete objects or compact.
 
-    `raised` are the facts as they will be once etcd takes writes, and the API server runs.
+    `facts_after_raise` are the facts as they will be once etcd takes writes, and the API server runs.
     """
-    yield from _stop_writer(raised, cause)
-    if space.excess_live_group and not raised.undeletable:
+    yield from _stop_writer(facts_after_raise, cause)
+    if space.excess_live_group and not facts_after_raise.undeletable:
         yield from deletion_steps(
-            raised, space.excess_live_group, StepPurpose.FOLLOW_UP, _bytes_to_delete(space)
+            facts_after_raise,
+            space.excess_live_group,
+            StepPurpose.FOLLOW_UP,
+            _bytes_to_delete(space),
         )
     elif cause.part == OLD:
-        yield reclaim.compact_once_step(raised)
-    yield AdviceStep(_WHAT_IS_LEFT, raised.command("diagnose"), effect=StepEffect.MEASURES)
+        yield reclaim.compact_once_step(facts_after_raise)
+    yield AdviceStep(
+        _WHAT_IS_LEFT, facts_after_raise.command("diagnose"), effect=StepEffect.MEASURES
+    )
 
 
 def _keep_quota(
@@ -265,10 +273,12 @@ def _keep_quota(
     facts = space.facts
     if not server.etcd_config:
         return
-    where = " on every server" if _other_count(facts) else ""
+    where = " on every server" if _other_member_count(facts) else ""
     release = facts.file.release if facts.file else ""
     program = f"etcd {release}" if release else "an etcd of the same minor release"
-    only = " Do so only if etcd takes no writes on any server." if _other_count(facts) else ""
+    only = (
+        " Do so only if etcd takes no writes on any server." if _other_member_count(facts) else ""
+    )
     yield AdviceStep(
         f"To keep the quota, take the next steps instead of all those above.{only} You need {program}, "
         f"which etcdmaint does not ship. Stop {installer.name}{where}:",
