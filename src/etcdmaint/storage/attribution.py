@@ -1,10 +1,11 @@
 """Reads who is behind an object: its controller, its latest field manager, an Event's source, a Lease's holder.
 
-`groups` calls this for every revision of a file, so nothing else of an object is parsed. Built-in objects are
-stored as protobuf, and custom resources as JSON or CBOR. What is not printable in a name is escaped.
+That tells a person which client fills etcd. It is read for every revision of a database file, so nothing else
+of an object is parsed. `writer_of` and `owner_of` are the plain way, and `AttributionReader` gives the same
+answers faster. All take a `plaintext`: a stored value after decryption and decompression.
 
-A *plaintext* is a stored value, decrypted and decompressed. One in protobuf begins with four bytes of *magic*,
-and has the object in the field `raw`.
+Custom resources are stored as JSON or CBOR. A built-in object is stored as the four bytes PROTOBUF_MAGIC, and a
+protobuf message that has the object in its field `raw`. proto/attribution.proto declares the few fields used.
 """
 
 from __future__ import annotations
@@ -35,29 +36,43 @@ _BEFORE_METADATA: Final = re.compile(
     rb'\{(?:"(?:apiVersion|kind)":"[\w./-]*",){2}"metadata":(?=\{)'
 )
 # A message keeps the memory of all that it has parsed, so it is replaced after this many bytes.
-_MOST_MERGED: Final = 1 << 18
-# Merged before a value: empty names in place of the last object's, and then the tag of an unknown field of
-# four bytes, which skips the value's magic.
-_BEFORE_EVENT: Final = b"\x12\x06\x2a\x02\x0a\x00\x72\x00\x7d"
-_BEFORE_LEASE: Final = b"\x12\x04\x12\x02\x0a\x00\x7d"
-_name = lru_cache(maxsize=32)(printable_text)
-_json_at = json.JSONDecoder().raw_decode
-_object, _event, _lease = (
-    each.FromString for each in (pb.StoredObject, pb.StoredEvent, pb.StoredLease)
-)
+_MAX_MERGED_BYTES: Final = 1 << 18
+
+
+def _field(number: int, content: bytes = b"") -> bytes:
+    """Encode a protobuf message or string field. Its number must be below 16, and its length below 128."""
+    length_delimited = 2
+    return bytes([number << 3 | length_delimited, len(content)]) + content
+
+
+# Merging an object that lacks a name would leave the previous object's name in the message. So these empty
+# names are merged first: raw (2) with source (5).component (1) and reporting_component (14) for an Event, and
+# raw (2).spec (2).holder_identity (1) for a Lease.
+_CLEAR_EVENT: Final = _field(2, _field(5, _field(1)) + _field(14))
+_CLEAR_LEASE: Final = _field(2, _field(2, _field(1)))
+# The tag of an undeclared field (15) of four bytes. The parser takes PROTOBUF_MAGIC for its content.
+_SKIP_MAGIC: Final = b"\x7d"
+_BEFORE_EVENT: Final = _CLEAR_EVENT + _SKIP_MAGIC
+_BEFORE_LEASE: Final = _CLEAR_LEASE + _SKIP_MAGIC
+
+_printable_name = lru_cache(maxsize=32)(printable_text)
+_parse_json_at = json.JSONDecoder().raw_decode
+_parse_object = pb.StoredObject.FromString
+_parse_event = pb.StoredEvent.FromString
+_parse_lease = pb.StoredLease.FromString
 
 
 def writer_of(plaintext: bytes, resource: str) -> str:
     """Return the latest writer of an object, or "" if the object names none."""
     try:
         if plaintext[:4] != PROTOBUF_MAGIC:
-            return _writer_in(_metadata(plaintext))
+            return _writer_in_metadata(_metadata(plaintext))
         if resource == "events":
-            event = _event(plaintext[4:]).raw
-            return _name(event.source.component or event.reporting_component)
+            event = _parse_event(plaintext[4:]).raw
+            return _printable_name(event.source.component or event.reporting_component)
         if resource == "leases":
-            return _holder(_lease(plaintext[4:]).raw.spec.holder_identity)
-        return _latest(_object(plaintext[4:]).raw.metadata.managed_fields[:])
+            return _holder(_parse_lease(plaintext[4:]).raw.spec.holder_identity)
+        return _latest_manager(_parse_object(plaintext[4:]).raw.metadata.managed_fields[:])
     except _MALFORMED:
         return ""
 
@@ -66,19 +81,20 @@ def owner_of(plaintext: bytes, resource: str) -> str:
     """Return the controller of an object (`Deployment/web`), or else its first owner, or ""."""
     try:
         if plaintext[:4] != PROTOBUF_MAGIC:
-            return _owner_in(_metadata(plaintext))
+            return _owner_in_metadata(_metadata(plaintext))
         if resource in ("events", "leases"):
             return ""
-        return _controller(_object(plaintext[4:]).raw.metadata.owner_references[:])
+        return _controller(_parse_object(plaintext[4:]).raw.metadata.owner_references[:])
     except _MALFORMED:
         return ""
 
 
 class AttributionReader:
-    """Reads many objects, each as `writer_of(...) or owner_of(...)` does, or with the `owner_first`.
+    """A faster `writer_of(...) or owner_of(...)` for many objects. `owner_first` reverses that order.
 
-    To create a message and its parts takes twice as long as to parse an object. So objects are merged into
-    the same messages, to whose lists each one appends. One thread at a time may read.
+    Creating a protobuf message and its parts takes twice as long as parsing an object. So the reader keeps one
+    message per type, and merges every object into it. A merge overwrites single fields and appends to lists,
+    so an object's managers and owners are the entries that its merge has added. Not safe for several threads.
     """
 
     def __init__(self, *, owner_first: bool) -> None:
@@ -96,7 +112,7 @@ class AttributionReader:
         self._lease = lease.raw.spec
         self._managers = metadata.managed_fields
         self._owners = metadata.owner_references
-        # A part that is still empty would not show what is merged.
+        # A reference to an unset part of a message does not show what is merged later, so set each part now.
         self._source.SetInParent()
         self._lease.SetInParent()
         self._managers.add()
@@ -104,7 +120,7 @@ class AttributionReader:
         self._merge_object = stored.MergeFromString
         self._merge_event = event.MergeFromString
         self._merge_lease = lease.MergeFromString
-        self._merged = 0
+        self._merged_bytes = 0
 
     def read(self, plaintext: bytes, resource: str) -> str:
         """Return the writer or the owner of an object, or "" if the object names neither."""
@@ -119,27 +135,27 @@ class AttributionReader:
         return self._of_lease if resource == "leases" else self._of_object
 
     def _of_event(self, plaintext: bytes) -> str:
-        if self._merged > _MOST_MERGED:
+        if self._merged_bytes > _MAX_MERGED_BYTES:
             self._renew()
         try:
-            self._merged += self._merge_event(_BEFORE_EVENT + plaintext)
+            self._merged_bytes += self._merge_event(_BEFORE_EVENT + plaintext)
         except DecodeError:
             self._renew()
             return ""
-        return _name(self._source.component or self._event.reporting_component)
+        return _printable_name(self._source.component or self._event.reporting_component)
 
     def _of_lease(self, plaintext: bytes) -> str:
-        if self._merged > _MOST_MERGED:
+        if self._merged_bytes > _MAX_MERGED_BYTES:
             self._renew()
         try:
-            self._merged += self._merge_lease(_BEFORE_LEASE + plaintext)
+            self._merged_bytes += self._merge_lease(_BEFORE_LEASE + plaintext)
         except DecodeError:
             self._renew()
             return ""
         return _holder(self._lease.holder_identity)
 
     def _of_object(self, plaintext: bytes) -> str:
-        if self._merged > _MOST_MERGED:
+        if self._merged_bytes > _MAX_MERGED_BYTES:
             self._renew()
         managers = self._managers
         owners = self._owners
@@ -147,15 +163,17 @@ class AttributionReader:
         first_manager = len(managers)
         first_owner = len(owners)
         try:
-            self._merged += self._merge_object(plaintext[4:])
+            self._merged_bytes += self._merge_object(plaintext[4:])
         except DecodeError:
             self._renew()
             return ""
         if self._owner_first:
-            return _controller(owners[first_owner:]) or _latest(managers[first_manager:])
+            return _controller(owners[first_owner:]) or _latest_manager(managers[first_manager:])
         if len(managers) == first_manager + 1:
-            return _name(managers[first_manager].manager) or _controller(owners[first_owner:])
-        return _latest(managers[first_manager:]) or _controller(owners[first_owner:])
+            return _printable_name(managers[first_manager].manager) or _controller(
+                owners[first_owner:]
+            )
+        return _latest_manager(managers[first_manager:]) or _controller(owners[first_owner:])
 
     def _of_document(self, plaintext: bytes) -> str:
         try:
@@ -163,21 +181,21 @@ class AttributionReader:
         except _MALFORMED:
             return ""
         if self._owner_first:
-            return _owner_in(metadata) or _writer_in(metadata)
-        return _writer_in(metadata) or _owner_in(metadata)
+            return _owner_in_metadata(metadata) or _writer_in_metadata(metadata)
+        return _writer_in_metadata(metadata) or _owner_in_metadata(metadata)
 
 
-def _latest(managers: Sequence[Any]) -> str:
+def _latest_manager(managers: Sequence[Any]) -> str:
     """Return the name of the field manager that wrote last."""
     if len(managers) == 1:
-        return _name(managers[0].manager)
+        return _printable_name(managers[0].manager)
     name = b""
     latest = 0
     for each in managers:
         if (seconds := each.time.seconds) >= latest or not name:
             name = each.manager
             latest = seconds
-    return _name(name)
+    return _printable_name(name)
 
 
 def _controller(owners: Sequence[Any]) -> str:
@@ -193,7 +211,7 @@ def _holder(identity: bytes) -> str:
     return printable_text(identity.partition(b"_")[0])
 
 
-def _writer_in(metadata: Any) -> str:
+def _writer_in_metadata(metadata: Any) -> str:
     """Return the field manager that wrote last, from a custom resource's metadata, or ""."""
     try:
         managers = metadata.get("managedFields") or [{}]
@@ -205,7 +223,7 @@ def _writer_in(metadata: Any) -> str:
         return ""
 
 
-def _owner_in(metadata: Any) -> str:
+def _owner_in_metadata(metadata: Any) -> str:
     """Return `Kind/name` of the controller or first owner, from a custom resource's metadata, or ""."""
     try:
         owners = metadata.get("ownerReferences") or ()
@@ -218,7 +236,7 @@ def _owner_in(metadata: Any) -> str:
 def _metadata(plaintext: bytes) -> Any:
     """Return the metadata of a custom resource. Of the usual JSON, nothing else is parsed."""
     if head := _BEFORE_METADATA.match(plaintext):
-        return _json_at(plaintext.decode(), head.end())[0]
+        return _parse_json_at(plaintext.decode(), head.end())[0]
     return document_of(plaintext)["metadata"]
 
 

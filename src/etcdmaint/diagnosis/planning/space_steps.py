@@ -236,7 +236,7 @@ def _stop_writers(
             replace(facts, most_written_groups=adding),
             default_role if facts.growth_rates else StepPurpose.CURE,
         )
-    elif cause.part == LIVE and submitters.may_runs_be_added(facts):
+    elif cause.part == LIVE and submitters.is_mostly_runs_still_written(facts):
         yield writers.stop_writer_step(
             facts, facts.largest_groups, StepPurpose.FOLLOW_UP, "if their number keeps growing."
         )

@@ -20,7 +20,7 @@ from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, ObjectGroup, S
 from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand
 from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.diagnosis.remedies.submitters import (
-    are_runs_added,
+    are_new_runs_arriving,
     runaways_of,
     runs_to_blame_on_submitter,
 )
@@ -49,7 +49,11 @@ def brake_steps(facts: DiagnosisFacts, cause: ObjectGroup) -> Iterator[AdviceSte
         return
     is_most_written = any(each.resource == cause.resource for each in facts.most_written_groups[:1])
     # The writes mostly replace values, and are not those of newly submitted workflow runs.
-    if facts.writes_are_mostly_updates and is_most_written and not are_runs_added(facts, cause):
+    if (
+        facts.writes_are_mostly_updates
+        and is_most_written
+        and not are_new_runs_arriving(facts, cause)
+    ):
         yield AdviceStep(
             f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects.",
             role=StepPurpose.DETAIL,

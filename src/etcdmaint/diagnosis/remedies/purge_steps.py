@@ -1,17 +1,11 @@
-"""Advises `storage purge`: a deletion of what is disposable, or else a dry run for a person to choose. Pure.
+"""Writes the advice to delete, with `storage purge`, a group of objects that fills etcd. Does no I/O.
 
-`deletion.py` and `planning/host_steps.py` call `deletion_steps`. A *group* is an `ObjectGroup`: objects of one
-resource that take much space. Objects are *disposable* if deleting them is known to set nothing off. A step's
-words and its command both follow from one `Selection`, so they cannot disagree.
+A deletion cannot be undone, so it is advised only for disposable objects: those whose deletion is known to set
+nothing off, such as Events or Helm's superseded revisions. If a sample has shown too few of them, the advice is
+a dry run, after which a person chooses. Where `storage purge` cannot be used, it is only a sentence.
 
-A group's `subgroup` is the subgroup with most of its bytes, such as the objects of one owner. Its
-`purge_sample` is what a sample has shown: how much is disposable, and the main `objection` against the rest.
-`disposable_kind_of` gives the group's row in the table of kinds that can be disposable, or None.
-`groups_to_purge` gives the group itself, or what is purged instead: its owners, or finished Pods and
-then their owners.
-
-A step's `expected_bytes_gained` is the bytes that it is expected to free.
-One with the role SEQUEL continues the step before it.
+`deletion_steps` is the entry point. For each group, `_deletion` chooses among these three and has the text
+written, and `_purge` adds the command.
 """
 
 from __future__ import annotations
@@ -39,13 +33,13 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.purge.safety.disposable import ObjectionReason
 from etcdmaint.purge.selection import Selection
 
-# With them go the objects and APIs that they hold or define.
+# Deleting one of these also deletes the objects or the API that it holds or defines.
 _NEVER_PURGED = (
     "namespaces",
     "customresourcedefinitions.apiextensions.k8s.io",
     "apiservices.apiregistration.k8s.io",
 )
-_FINALIZERS = (
+_FINALIZERS_WARNING = (
     " Those with a finalizer cannot be deleted under NOSPACE: they need a larger quota first."
 )
 
@@ -58,8 +52,10 @@ def prefix_in_etcd(facts: DiagnosisFacts, group: ObjectGroup) -> str:
     groups = groups_to_purge(facts, group)
     if any(each.may_have_finalizers for each in groups):
         return ""
-    # The minimum is "" as soon as one of the groups may not be deleted there.
-    return min(facts.deletable_in_etcd.get(each.resource, "") for each in groups)
+    prefixes = {facts.deletable_in_etcd.get(each.resource, "") for each in groups}
+    if "" in prefixes:  # One of the groups may not be deleted in etcd.
+        return ""
+    return min(prefixes)
 
 
 def is_disposable(facts: DiagnosisFacts, group: ObjectGroup, needed: float) -> bool:
@@ -67,8 +63,8 @@ def is_disposable(facts: DiagnosisFacts, group: ObjectGroup, needed: float) -> b
     groups = groups_to_purge(facts, group)
     if all(disposable_percent(each) == 100 for each in groups):
         return True
-    gain = sum(disposable_bytes(each) or 0 for each in groups)
-    return gain > 0 and gain >= needed
+    freed_bytes = sum(disposable_bytes(each) or 0 for each in groups)
+    return freed_bytes > 0 and freed_bytes >= needed
 
 
 def deletion_steps(
@@ -76,7 +72,8 @@ def deletion_steps(
 ) -> list[AdviceStep]:
     """Return the steps that delete the group: one, or two for finished Pods and their owners.
 
-    The first step has the gain of all. Nodes are not offered: their Pods would go too.
+    The second step is a SEQUEL, which continues the first, so the first states the bytes that both free.
+    `needed` is how many bytes have to be freed. Nodes are not offered, because their Pods would go too.
     """
     if plural_of(group) == "nodes":
         return []
@@ -84,10 +81,10 @@ def deletion_steps(
     first, *owners = groups_to_purge(facts, group)
     step = _deletion(facts, first, role, is_enough=is_enough)
     sequels = [_deletion(facts, each, StepPurpose.SEQUEL, is_enough=is_enough) for each in owners]
-    gain = step.expected_bytes_gained and sum(
-        each.expected_bytes_gained or 0 for each in (step, *sequels)
-    )
-    return [replace(step, expected_bytes_gained=gain), *sequels]
+    total_bytes = step.expected_bytes_gained
+    if total_bytes:
+        total_bytes += sum(each.expected_bytes_gained or 0 for each in sequels)
+    return [replace(step, expected_bytes_gained=total_bytes), *sequels]
 
 
 def _deletion(
@@ -101,11 +98,9 @@ def _deletion(
             text, role=role, effect=StepEffect.DELETES, expected_bytes_gained=group.bytes
         )
     if not _can_be_purged(facts, group):
-        objects = (
-            f"{group.subgroup.describe(group.resource)} {_where(group)}"
-            if group.subgroup
-            else group.resource
-        )
+        objects = group.resource
+        if group.subgroup:  # Most of the bytes share an owner, a name prefix or a final phase.
+            objects = f"{group.subgroup.describe(group.resource)} {_in_namespace(group)}"
         text = f"Delete the {objects} that are not needed.{_hint_on_helm(facts, group)}"
         return AdviceStep(
             text, role=role, effect=StepEffect.DELETES, expected_bytes_gained=group_bytes(group)
@@ -113,32 +108,30 @@ def _deletion(
     deletes = is_enough and disposable_percent(group) > 0
     if group.are_helm_release_secrets and deletes:
         return _helm_purge(facts, group, role)
+    # The text and the flags come from the same selection, so that they cannot disagree.
     selection = selection_of(group)
     objects = _describe_selection(group, selection)
-    text = (
-        _deletion_text(facts, group, objects, role)
-        if deletes
-        else _dry_run_text(facts, group, objects, role)
-    )
-    may_wait = AlarmKind.NOSPACE in facts.alarms and plural_of(group) not in ("events", "pods")
-    if may_wait and group.may_have_finalizers:
-        text += _FINALIZERS
-    return _purge(facts, group, text, role, _flags(selection), deletes=deletes)
+    if deletes:
+        text = _deletion_text(facts, group, objects, role)
+    else:
+        text = _dry_run_text(facts, group, objects, role)
+    is_events_or_pods = plural_of(group) in ("events", "pods")
+    if AlarmKind.NOSPACE in facts.alarms and not is_events_or_pods and group.may_have_finalizers:
+        text += _FINALIZERS_WARNING
+    return _purge(facts, group, text, role, _selection_flags(selection), deletes=deletes)
 
 
 def _can_be_purged(facts: DiagnosisFacts, group: ObjectGroup) -> bool:
     """Return whether `storage purge` accepts this resource, and can run. It cannot reach a stopped member."""
     plural = plural_of(group)
-    if (
-        plural.startswith(("(", "-"))
-        or plural in _NEVER_PURGED
-        or resource_of(group) in INTERNAL_RESOURCES
-    ):
+    # "(" begins a placeholder for keys of no resource, and a leading "-" would be read as a flag.
+    is_resource_name = not plural.startswith(("(", "-"))
+    if not is_resource_name or plural in _NEVER_PURGED or resource_of(group) in INTERNAL_RESOURCES:
         return False
     return not (AlarmKind.NOSPACE in facts.alarms and facts.is_stopped_members_file)
 
 
-def _flags(selection: Selection) -> list[str]:
+def _selection_flags(selection: Selection) -> list[str]:
     given = {
         "owner": selection.owner,
         "name-prefix": selection.name_prefix,
@@ -155,7 +148,7 @@ def _describe_selection(group: ObjectGroup, selection: Selection) -> str:
         plural_of(group),
         f"of {selection.owner}" if selection.owner else "",
         f"named {selection.name_prefix}*" if selection.name_prefix else "",
-        _where(group),
+        _in_namespace(group),
         f"that {selection.writer} wrote" if selection.writer else "",
         f"that {selection.creator} created" if selection.creator else "",
     )
@@ -178,15 +171,12 @@ def _deletion_text(
             f"{text} Their findings go too. Stop their writer, or it makes them anew. If it also serves a "
             "webhook, as Kyverno does, only turn off its reports."
         )
-    # `creation_starts_work`: creating such an object starts work, as with Pods and Jobs.
     if not (kind and kind.creation_starts_work):
         return f"{text} Only those go that are superseded, or whose Certificate is gone."
+    # What remains are objects that run, such as Pods and Jobs.
     text += " Their logs go too. Those that may run again or own other data stay."
-    if (
-        AlarmKind.NOSPACE in facts.alarms
-        and group.subgroup
-        and "Failed" in group.subgroup.finished_phases
-    ):
+    have_failed = group.subgroup is not None and "Failed" in group.subgroup.finished_phases
+    if have_failed and AlarmKind.NOSPACE in facts.alarms:
         text += " First see why they fail, with `kubectl describe` on one of them."
     return text
 
@@ -199,6 +189,7 @@ def _dry_run_text(
     text = f"{look} at the {objects}. Delete only those that you know are not needed."
     if disposable_kind_of(group) is None:
         return text + _hint_on_helm(facts, group)
+    # The main reason why the sampled objects were not disposable.
     objection = group.purge_sample.objection if group.purge_sample else None
     if objection is None:
         return f"{text} It is not known whether enough of them are disposable."
@@ -227,7 +218,7 @@ def _hint_on_helm(facts: DiagnosisFacts, group: ObjectGroup) -> str:
     return ""
 
 
-def _where(group: ObjectGroup) -> str:
+def _in_namespace(group: ObjectGroup) -> str:
     return f"in namespace {name}" if (name := namespace_of(group)) else "in any namespace"
 
 
@@ -236,39 +227,37 @@ def _purge(
     group: ObjectGroup,
     text: str,
     role: StepPurpose,
-    conditions: list[str],
+    selection_flags: list[str],
     *,
     deletes: bool,
 ) -> AdviceStep:
-    """Return the step with the `storage purge` command. Unless it `deletes`, that is a dry run.
-
-    `conditions` are the flags that select the objects. The storage prefix is the first of these that is not "":
-    that for a deletion in etcd, that in the resource's name (of another cluster in this etcd), and
-    `facts.storage_prefix`.
-    """
-    prefix, _, resource = group.resource.rpartition("/")
+    """Return the step with the `storage purge` command. Unless it `deletes`, that is a dry run."""
+    # The resource of another cluster in the same etcd is named PREFIX/RESOURCE.
+    other_clusters_prefix, _, resource = group.resource.rpartition("/")
     etcd_prefix = prefix_in_etcd(facts, group)
+    in_etcd = bool(etcd_prefix)
+
     flags = [f"--namespace={name}"] if (name := namespace_of(group)) else []
-    flags += conditions
+    flags += selection_flags
     if disposable_kind_of(group):
         flags.append("--disposable")
     if not deletes:
         flags.append("--dry-run")
-    if etcd_prefix:
+    if in_etcd:
         flags.append("--in-etcd")
-    else:
-        text += describe_slow_purge(facts, group)
-    if prefix := etcd_prefix or prefix or facts.storage_prefix:
+    if prefix := etcd_prefix or other_clusters_prefix or facts.storage_prefix:
         flags.append(f"--storage-prefix={prefix}")
-    # Each deletion takes room until it is compacted.
+    # Each deletion takes space until it is compacted, so the purge may keep only a short history.
     if AlarmKind.NOSPACE not in facts.alarms:
         flags.append(f"--history={MIN_CRITICAL_HISTORY_SECONDS:g}s")
+
+    if not in_etcd:
+        text += describe_slow_purge(facts, group)
+    # The command is printed below the text, so the text ends in a colon.
     if role is StepPurpose.SEQUEL:
-        text = f"{text[:-1]}:"
+        text = text.removesuffix(".") + ":"
     elif deletes:
-        text += (
-            f" {_describe_method(facts, in_etcd=bool(etcd_prefix))}. It shows them first, and asks:"
-        )
+        text += f" {_describe_method(facts, in_etcd=in_etcd)}. It shows them first, and asks:"
     else:
         text += " This only shows them, and says how to delete them:"
     return AdviceStep(
@@ -276,7 +265,7 @@ def _purge(
         facts.command_builder.for_resource(group.resource).etcdmaint(
             "storage", "purge", resource, *flags
         ),
-        AdvisedCall(AdvisedCommand.PURGE, resource=resource, in_etcd=bool(etcd_prefix)),
+        AdvisedCall(AdvisedCommand.PURGE, resource=resource, in_etcd=in_etcd),
         role=role,
         effect=StepEffect.DELETES,
         # After a dry run, a person may choose all of them.
@@ -298,12 +287,12 @@ def _describe_method(facts: DiagnosisFacts, *, in_etcd: bool) -> str:
 def _helm_purge(facts: DiagnosisFacts, group: ObjectGroup, role: StepPurpose) -> AdviceStep:
     """Return the step that deletes Helm's superseded revisions."""
     selector = "--selector=owner=helm,status=superseded"
-    whose = ""
-    if release := group.subgroup and group.subgroup.helm_release:
+    of_release = ""
+    if group.subgroup and (release := group.subgroup.helm_release):
         selector += f",name={release}"
-        whose = f" of {release}"
+        of_release = f" of {release}"
     text = (
-        f"Delete Helm's superseded revisions{whose} {_where(group)}. "
+        f"Delete Helm's superseded revisions{of_release} {_in_namespace(group)}. "
         "You can then no longer roll back to them."
     )
     # The command has no --encryption-config.

@@ -1,11 +1,12 @@
-"""Words the step that stops a flood of Argo's or Tekton's workflow runs, for `writers.py`. Pure.
+"""Writes the advice for a flood of Argo's or Tekton's workflow runs. Does no I/O.
 
-The controller writes these objects, but only runs what others submit. So the step names the *submitter*: the
-client, or the object such as a CronWorkflow, that creates the runs. If a few single runs cause the writes, it
-names those *runaways* instead. A *group* is an `ObjectGroup`: objects of one resource.
+etcd shows the workflow controller as the writer of these objects, but that controller only runs what others
+submit, and stopping it would stop every workflow. So the advice names the real cause, which is one of two:
 
-A submitter that is an object has a `kind`, and a `name` if that is known. A client has a field `manager`, or a
-`user` from a label. It `is_behind_server` if Argo's server has recorded itself instead of its client.
+- Whoever submits many runs: a client, or an object such as a CronWorkflow. See `describe_whom_to_stop`.
+- A few single runs that have run away, and keep writing. See `describe_runaways_to_stop`.
+
+The functions before those two tell the cases apart, for a group of objects of one resource.
 """
 
 from __future__ import annotations
@@ -40,51 +41,55 @@ def runaways_of(group: ObjectGroup) -> list[str]:
 
 
 def runs_to_blame_on_submitter(group: ObjectGroup) -> WorkflowRuns | None:
-    """Return `workflow_runs_of`, or None if a few runs are the cause.
+    """Return the group's runs if stopping their submitter would end the writes, and otherwise None.
 
-    To stop their submitter would not end that.
+    It would not if a single run, or a few, cause the writes: those have been submitted already.
     """
-    kin = group.subgroup
-    # `subgroup` is the subgroup with most of the bytes. If one run owns that, this run is the cause.
-    has_one_owner = kin and is_workflow_run(kin.owner_api_group, kin.owner.partition("/")[0])
-    return (
-        None
-        if has_one_owner or group.objects == 1 or runaways_of(group)
-        else workflow_runs_of(group)
-    )
+    if group.objects == 1 or runaways_of(group) or _is_mostly_owned_by_one_run(group):
+        return None
+    return workflow_runs_of(group)
 
 
-def are_runs_added(facts: DiagnosisFacts, group: ObjectGroup) -> bool:
-    """Whether new runs arrive. A controller writes each several times, so their flood is mostly history too."""
-    # The group is among those that write the most now, and lasting new keys are added.
-    grows = (
-        group in facts.most_written_groups
-        and facts.growth_rates
-        and facts.growth_rates.live_bytes_per_second > 0
-    )
-    return bool(grows and runs_to_blame_on_submitter(group))
-
-
-def may_runs_be_added(facts: DiagnosisFacts) -> bool:
-    """Whether most live data is of runs, and such runs are written now.
-
-    A client that submits one a second leaves too few in a short watch to show that they grow.
-    """
-    group = facts.largest_groups[0] if facts.largest_groups else None
-    if (
-        group is None
-        or group.percent <= 50
-        or (stored := runs_to_blame_on_submitter(group)) is None
-    ):
+def _is_mostly_owned_by_one_run(group: ObjectGroup) -> bool:
+    if not group.subgroup:  # The objects with most of the bytes have nothing in common.
         return False
-    written_groups = (
-        each
-        for each in facts.most_written_groups
-        if namespace_of(group) in ("", namespace_of(each))
+    owner_kind, _, _owner_name = group.subgroup.owner.partition("/")
+    return is_workflow_run(group.subgroup.owner_api_group, owner_kind)
+
+
+def are_new_runs_arriving(facts: DiagnosisFacts, group: ObjectGroup) -> bool:
+    """Whether the group is written heavily because new runs are submitted.
+
+    The controller updates each run several times, so even a flood of new runs consists mostly of updates.
+    What shows the flood is that the live data grows.
+    """
+    rates = facts.growth_rates
+    live_data_grows = rates is not None and rates.live_bytes_per_second > 0
+    return (
+        group in facts.most_written_groups
+        and live_data_grows
+        and runs_to_blame_on_submitter(group) is not None
     )
-    return any(
-        runs and runs.engine is stored.engine for runs in map(workflow_runs_of, written_groups)
+
+
+def is_mostly_runs_still_written(facts: DiagnosisFacts) -> bool:
+    """Whether over half of the live data is of runs, and the same engine's runs are still being written.
+
+    That hints at a slow flood: a client that submits one run a second adds too few during a short watch for
+    the growth to show.
+    """
+    if not facts.largest_groups or facts.largest_groups[0].percent <= 50:
+        return False
+    largest = facts.largest_groups[0]
+    stored_runs = runs_to_blame_on_submitter(largest)
+    if stored_runs is None:
+        return False
+    written_runs = (
+        workflow_runs_of(written)
+        for written in facts.most_written_groups
+        if namespace_of(largest) in ("", namespace_of(written))
     )
+    return any(runs and runs.engine is stored_runs.engine for runs in written_runs)
 
 
 def pruning_advice(group: ObjectGroup) -> str:
@@ -96,23 +101,28 @@ def pruning_advice(group: ObjectGroup) -> str:
 def describe_submitting_client(group: ObjectGroup) -> str:
     """Describe the client that submits the runs; "" if an object does, or if that is not known."""
     runs = runs_to_blame_on_submitter(group)
-    if runs is None or (submitter := runs.submitter).kind or submitter.is_via_argo_server:
+    if runs is None:
+        return ""
+    submitter = runs.submitter
+    # Only an object has a kind. Argo's server may have recorded itself, which hides the real client.
+    if submitter.kind or submitter.is_via_argo_server:
         return ""
     client = f"the client that creates {describe_runs(group, runs)}"
     if submitter.user:
         return f"{client} with the label {submitter.user}"
-    return submitter.manager and f"{client} as {submitter.manager}"
+    return f"{client} as {submitter.manager}" if submitter.manager else ""
 
 
 def describe_last_writer(group: ObjectGroup) -> str:
-    """Return a blank and a sentence on a third client that wrote the objects last, or "".
+    """Return a sentence to append if neither the submitter nor a controller wrote the objects last; else "".
 
-    The sentence is conditional, because that client may only add a label.
+    The sentence begins with "If", because that third client may only have added a label.
     """
     runs = group.workflow_runs
     writer = group.writer
-    # Without managed fields, the writer is an owner, as KIND/NAME.
-    if runs is None or "/" in writer or writer in ("", runs.submitter.manager):
+    # For objects without managed fields, `writer` holds their owner instead, as KIND/NAME.
+    is_owner = "/" in writer
+    if runs is None or is_owner or writer in ("", runs.submitter.manager):
         return ""
     if runs.engine.has_part_in_runs(writer) or writer.startswith("kube-"):
         return ""
@@ -138,50 +148,51 @@ def describe_runs(group: ObjectGroup, runs: WorkflowRuns) -> str:
 
 
 def describe_whom_to_stop(
-    group: ObjectGroup, runs: WorkflowRuns, otherwise: str, *, is_history: bool
+    group: ObjectGroup, runs: WorkflowRuns, ending: str, *, only_old_revisions: bool
 ) -> str:
-    """Say whom to stop. `otherwise` ends the first sentence, such as "or etcd fills up."
+    """Advise to stop the submitter of the runs, or say how to find it.
 
-    If the runs only leave old revisions (`is_history`), it suffices to slow the submitter down.
+    `ending` ends the first sentence, such as "or etcd fills up." If the runs only leave old revisions, which a
+    compaction removes, it suffices to slow the submitter down.
     """
     submitter = runs.submitter
     objects = describe_runs(group, runs)
-    verb = "Slow down" if is_history else "Stop"
+    verb = "Slow down" if only_old_revisions else "Stop"
     if submitter.name:
-        text = f"{verb} {submitter.kind}/{submitter.name}, which creates {objects}, {otherwise}"
+        text = f"{verb} {submitter.kind}/{submitter.name}, which creates {objects}, {ending}"
         if submitter.kind == "CronWorkflow":
             text += " To pause it, set its spec.suspend."
     elif submitter.kind:
         which = f"which {submitter.kind} objects create {objects}"
-        text = f"Find out {which}, and {verb.lower()} those, {otherwise}"
+        text = f"Find out {which}, and {verb.lower()} those, {ending}"
     elif client := describe_submitting_client(group):
-        text = f"{verb} {client}, {otherwise}"
+        text = f"{verb} {client}, {ending}"
     elif submitter.is_via_argo_server:
         who = f"who submits {objects} through Argo's server"
-        text = f"Find out {who}, and {verb.lower()} that client, {otherwise}"
+        text = f"Find out {who}, and {verb.lower()} that client, {ending}"
     else:
         text = (
             f"Find out in the audit log who creates {objects}, and {verb.lower()} that client, "
-            f"{otherwise}"
+            f"{ending}"
         )
     return f"{text}{describe_last_writer(group)} {_leave_controller_running(runs)}"
 
 
 def describe_runaways_to_stop(
-    group: ObjectGroup, runs: WorkflowRuns, otherwise: str, *, is_history: bool
+    group: ObjectGroup, runs: WorkflowRuns, ending: str, *, only_old_revisions: bool
 ) -> str:
-    """Name the few runs that are the cause."""
+    """Advise to stop the few runs that cause the writes. `ending` ends the first sentence."""
     names = format_list(runs.runaway_runs)
     if namespace := namespace_of(group):
         names += f" in namespace {namespace}"
     plural = plural_of(group).partition(".")[0]
     # The written objects are the runs themselves, and not what they create.
     if plural_of(group) == runs.submitter.resource:
-        text = f"Stop {names}, {otherwise}"
-    elif is_history:
-        text = f"Mend or stop {names}, whose {plural} keep changing, {otherwise}"
+        text = f"Stop {names}, {ending}"
+    elif only_old_revisions:
+        text = f"Mend or stop {names}, whose {plural} keep changing, {ending}"
     else:
-        text = f"Stop {names} from creating more {plural}, {otherwise}"
+        text = f"Stop {names} from creating more {plural}, {ending}"
     return f"{text}{describe_last_writer(group)} {_leave_controller_running(runs)}"
 
 
