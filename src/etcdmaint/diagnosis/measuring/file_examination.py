@@ -1,22 +1,17 @@
-"""Gathers the `DiagnosisFacts` of a diagnosis from a snapshot, or from the database of a stopped member.
+"""Gathers the facts of a diagnosis from a snapshot, or from the database file of a stopped member.
 
-This serves `diagnose --file`, and a host whose member does not answer. The file is read whole, so its sizes
-need no sample. `examination.py` does the same for a running etcd.
+An etcd that does not start cannot be asked what fills it, but its file can still be read. This serves
+`diagnose --file`, and a host whose member does not answer. `examination.py` does the same for a running etcd.
 
-*Live* data are the current values, and `picks` a sample of them. A *group* is objects of one resource. Its
-`kin` is the subgroup that shares an owner, a finished phase or a name prefix, and its `workflow_runs`
-are the workflow runs of Argo or Tekton behind it.
-Objects are *disposable* if deleting them is known to set nothing off.
-
-A *frame* is a compressed value. `file` is the database, and `files` what is known of the member's files around
-it, such as its write-ahead log. `file.fault()` describes the missing or damaged pages that reading has met.
-`file.damage()` also covers the list of free pages, the checksum and the archive. Both are "" if all is well.
+`facts_of_file` reads all revisions once, so its sizes need no sample. It then checks the file for damage, and
+finally looks closer at the largest groups of objects, to learn whether deleting them can be advised. A damaged
+file is still examined as far as it can be read, and the facts list what it could not show.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -25,15 +20,14 @@ from etcdmaint.compression.resources import Keyspace, resource_display_name
 from etcdmaint.diagnosis.analysis.groups import may_be_deleted, sample_to_judge, with_purge_sample
 from etcdmaint.diagnosis.analysis.top_writers import top_by_bytes
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
-from etcdmaint.diagnosis.measuring import counts as evidence
-from etcdmaint.diagnosis.measuring import owners
+from etcdmaint.diagnosis.measuring import counts, owners
 from etcdmaint.diagnosis.model.ties import ActivityWithTies
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.local.disk import measure_directory
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles, read_member_files
 from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, DatabaseFile
-from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.etcd.types import AlarmKind, KeyValue
 from etcdmaint.health.room.quota import is_full
 from etcdmaint.purge.candidates.disposal import certificates_of, disposable_share_by_references
 from etcdmaint.purge.candidates.picks import ValueSample
@@ -47,8 +41,36 @@ from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import SpaceByOwner, entry_file_bytes
 
 # How a compressed value begins. "k8s" is included, so that a value that damage has zeroed does not count.
-_FRAME = b"\x00k8s"
-_TRIES = 3
+_COMPRESSED_PREFIX = b"\x00k8s"
+_MAX_READS = 3
+
+
+class _KeyTotals:
+    """What one pass over all revisions of a file finds."""
+
+    def __init__(self, file: DatabaseFile, object_reader: ObjectReader) -> None:
+        self._keyspace = object_reader.keyspace
+        # Of the current values:
+        self.live_by_owner = SpaceByOwner(object_reader)
+        self.live_footprint = Footprint()
+        """Estimates how many bytes of the file's pages they take."""
+        self.value_sample = ValueSample(file.size, object_reader)
+        self.compressed_by_resource = Counter[str]()
+        # Of the old revisions:
+        self.history_by_writer = ActivityWithTies(SystemClock(), object_reader)
+        self.history_bytes = 0
+
+    def add(self, current: Sequence[KeyValue], old: Sequence[KeyValue]) -> None:
+        """Count one batch of the file's current values and old revisions."""
+        self.value_sample.add(current)
+        self.live_by_owner.add_all(current)
+        for entry in current:
+            is_compressed = entry.value[: len(_COMPRESSED_PREFIX)] == _COMPRESSED_PREFIX
+            if is_compressed and (resource := self._keyspace.resource(entry.key)):
+                self.compressed_by_resource[resource_display_name(*resource)] += 1
+        self.live_footprint.add_in_order(current)
+        self.history_by_writer.add(old)
+        self.history_bytes += sum(map(entry_file_bytes, old))
 
 
 def facts_of_file(
@@ -58,85 +80,85 @@ def facts_of_file(
     *,
     by_namespace: bool,
 ) -> DiagnosisFacts:
-    """Read a file whole, with every bucket. `by_namespace` fills `DiagnosisFacts.stored`.
+    """Read a file whole, with every bucket. `by_namespace` also lists the live data of each namespace.
 
     Raises InvalidInput.
     """
-    keyspace = object_reader.keyspace
-    live_usage = SpaceByOwner(object_reader)
-    footprint = Footprint()
-    old_writes = ActivityWithTies(SystemClock(), object_reader)
-    old_bytes = 0
-    frames = Counter[str]()
-    picks = ValueSample(file.size, object_reader)
+    totals = _KeyTotals(file, object_reader)
     for revisions in file.revisions():
-        picks.add(revisions.current)
-        live_usage.add_all(revisions.current)
-        for entry in revisions.current:
-            if entry[1][:4] == _FRAME and (resource := keyspace.resource(entry.key)):
-                frames[resource_display_name(*resource)] += 1
-        footprint.add_in_order(revisions.current)
-        old_writes.add(revisions.old)
-        old_bytes += sum(map(entry_file_bytes, revisions.old))
-    in_use = file.bytes_in_use
+        totals.add(revisions.current, revisions.old)
+    key_bucket_bytes = file.bytes_in_use
     buckets = file.measure_other_buckets()
-    live_size = footprint.estimate()
-    other_buckets = parts_of_buckets(buckets)
-    in_use += other_buckets.total()
-    alarm_kinds = tuple(sorted({alarm.kind for alarm in file.alarms}))
-    # Check the pages before the slow reading of the write-ahead log: etcd may use them again meanwhile.
+    live_size = totals.live_footprint.estimate()
+    non_key_bytes = parts_of_buckets(buckets)
+    alarms = tuple(sorted({alarm.kind for alarm in file.alarms}))
+
+    # `damage` checks everything: the pages, the list of free pages, the checksum and the archive. It comes
+    # before the slow reading of the write-ahead log, because etcd may use the pages again meanwhile.
     damage = file.damage()
-    files = read_member_files(file)
-    # Pages that could not be reached are not known to be free.
-    is_whole = not file.fault()
-    size = file.allocated_bytes if is_whole else file.size
-    # A member that exits suddenly has not stored the alarm that its last request has armed.
-    is_refusing = is_whole and not file.is_snapshot and is_full(size, quota)
+    member_files = read_member_files(file)
+    # `fault` reports only missing or damaged pages. Pages that could not be reached are not known to be free.
+    has_all_pages = not file.fault()
+    db_size = file.allocated_bytes if has_all_pages else file.size
+    in_use_bytes = key_bucket_bytes + non_key_bytes.total()
     member = MemberReport(
         name=file.name,
         member_id=0,
         endpoint=None,
         role=None,
-        db_size=size,
-        db_size_in_use=in_use if is_whole else size,
-        reclaimable=max(size - in_use, 0) if is_whole else None,
+        db_size=db_size,
+        db_size_in_use=in_use_bytes if has_all_pages else db_size,
+        reclaimable=max(db_size - in_use_bytes, 0) if has_all_pages else None,
         quota=quota,
-        alarms=alarm_kinds,
+        alarms=alarms,
         defragmenting=None,
         error=None,
     )
+    # A member that exits suddenly has not stored the alarm that its last request has armed.
+    if has_all_pages and not file.is_snapshot and is_full(db_size, quota):
+        alarms += (AlarmKind.NOSPACE,)
+    disk = measure_directory(file.path.absolute().parent) if member_files.in_directory else None
+    root = object_reader.keyspace.root
     facts = DiagnosisFacts(
         members=(member,),
-        alarms=frozenset(alarm_kinds).union([AlarmKind.NOSPACE] * is_refusing),
-        file=files,
-        data_directory_disk=measure_directory(file.path.absolute().parent)
-        if files.in_directory
-        else None,
+        alarms=frozenset(alarms),
+        file=member_files,
+        data_directory_disk=disk,
         file_fault=damage,
-        frames=frames,
-        history_bytes=old_bytes,
-        non_key_bytes=other_buckets,
-        page_slack_bytes=max(in_use - other_buckets.total() - live_size.likely - old_bytes, 0),
+        frames=totals.compressed_by_resource,
+        history_bytes=totals.history_bytes,
+        non_key_bytes=non_key_bytes,
+        page_slack_bytes=max(key_bucket_bytes - live_size.likely - totals.history_bytes, 0),
         leases=buckets.get(b"lease", (0, 0))[0],
-        most_history_groups=top_by_bytes(old_writes, old_bytes),
-        unknown=tuple(_not_checked(file, files, quota)),
-        storage_prefix=""
-        if keyspace.root == Keyspace().root
-        else keyspace.root.decode("utf-8", "surrogateescape"),
+        most_history_groups=top_by_bytes(totals.history_by_writer, totals.history_bytes),
+        unknown=tuple(_not_checked(file, member_files, quota)),
+        storage_prefix="" if root == Keyspace().root else root.decode("utf-8", "surrogateescape"),
     )
-    facts = evidence.with_live(facts, live_usage, (), live_size, by_namespace=by_namespace)
+    facts = counts.with_live(
+        facts, totals.live_by_owner, samples=(), size=live_size, by_namespace=by_namespace
+    )
     if not facts.largest_groups:
         return facts
+    return _with_largest_examined(facts, totals.value_sample, file, object_reader)
+
+
+def _with_largest_examined(
+    facts: DiagnosisFacts,
+    value_sample: ValueSample,
+    file: DatabaseFile,
+    object_reader: ObjectReader,
+) -> DiagnosisFacts:
+    """Add whether the largest groups of objects can be deleted, and who submits them."""
     largest = tuple(
-        _with_kin(each, picks, file) if may_be_deleted(facts, each) else each
+        _with_deletion_details(each, value_sample, file) if may_be_deleted(facts, each) else each
         for each in facts.largest_groups
     )
     facts = replace(
         facts,
         largest_groups=largest,
-        undeletable=waiting_for_finalizers(picks, largest[0].resource),
+        undeletable=waiting_for_finalizers(value_sample, largest[0].resource),
     )
-    # Follow the owners of workflow runs upwards, one level in each pass, to find who submits them.
+    # Follow the owners of Argo's or Tekton's runs upwards, one level in each pass, to find who submits them.
     for _ in range(MAX_OWNER_DEPTH):
         if wanted := owners.unread_runs(facts):
             read = owners.read_from_file(file, object_reader, wanted)
@@ -155,7 +177,7 @@ def facts_of_member(
 
     Damage counts only in a file that has not changed. Otherwise it is read again, as is one that was replaced.
     """
-    for _ in range(_TRIES):
+    for _ in range(_MAX_READS):
         with DatabaseFile.open(database, may_change=True) as file:
             facts = facts_of_file(file, object_reader, quota, by_namespace=by_namespace)
             looks_damaged = facts.file_fault or file.fault()
@@ -167,18 +189,24 @@ def facts_of_member(
     )
 
 
-def _with_kin(group: ObjectGroup, picks: ValueSample, file: DatabaseFile) -> ObjectGroup:
-    """Return the group with what its sampled objects have in common, and how much of it is disposable."""
-    kin = picks.largest_subgroup(group.resource, group.namespace, group.writer)
-    may_have_finalizers = picks.may_have_finalizers(group.resource, kin)
-    runs = picks.workflow_runs(group.resource, group.namespace)
+def _with_deletion_details(
+    group: ObjectGroup, value_sample: ValueSample, file: DatabaseFile
+) -> ObjectGroup:
+    """Return the group with what its sampled objects share, and how much of it can be deleted harmlessly.
+
+    The subgroup is the largest set of objects with the same owner, finished phase or name prefix.
+    """
+    subgroup = value_sample.largest_subgroup(group.resource, group.namespace, group.writer)
+    may_have_finalizers = value_sample.may_have_finalizers(group.resource, subgroup)
+    runs = value_sample.workflow_runs(group.resource, group.namespace)
     group = replace(
-        group, subgroup=kin, may_have_finalizers=may_have_finalizers, workflow_runs=runs
+        group, subgroup=subgroup, may_have_finalizers=may_have_finalizers, workflow_runs=runs
     )
-    sample = sample_to_judge(group, picks)
+    sample = sample_to_judge(group, value_sample)
     if not sample:
         return group
-    object_reader = picks.object_reader_for(group.resource)
+    object_reader = value_sample.object_reader_for(group.resource)
+    # A Secret may still be needed by a Certificate or by a Helm release, so look those up in the file.
     wanted = certificates_of(sample)
     certificates = owners.read_from_file(file, object_reader, wanted)
     wanted_releases = releases_of(each.location for each in sample)
@@ -186,9 +214,9 @@ def _with_kin(group: ObjectGroup, picks: ValueSample, file: DatabaseFile) -> Obj
     return with_purge_sample(group, disposable_share_by_references(sample, certificates, releases))
 
 
-def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> Iterator[str]:
+def _not_checked(file: DatabaseFile, member_files: MemberFiles, quota: int | None) -> Iterator[str]:
     """Yield the lines for `DiagnosisFacts.unknown`: what this file cannot show."""
-    if len(files.members) > 1:
+    if len(member_files.members) > 1:
         yield "Who writes now, and whether the other members run and have a majority: a file does not tell."
     else:
         yield "Who writes now, and how the members are: a file does not tell."
@@ -201,18 +229,21 @@ def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> I
         yield "What the missing or damaged pages held: all figures are of what could be read."
     if not file.is_snapshot:
         yield "Checksum: not checked, the file has none. A changed value would go unnoticed."
-        if not (files.in_directory or file.damage()):
+        if not (member_files.in_directory or file.damage()):
             yield (
                 "Whether it is a member's own file, or a snapshot that has lost its end: etcdutl restores "
                 "either only with --skip-hash-check."
             )
-    if files.error:
-        yield f"The raft snapshot and the write-ahead log: {files.error}."
+    if member_files.error:
+        yield f"The raft snapshot and the write-ahead log: {member_files.error}."
     # Raft has committed these entries, but the database does not have them yet.
-    elif files.wal and (unapplied := files.wal.commit_index - files.applied_index) > 0:
+    elif (
+        member_files.wal
+        and (unapplied := member_files.wal.commit_index - member_files.applied_index) > 0
+    ):
         entries = format_count(unapplied, "later entry", "later entries")
         yield f"What is in {entries} of the write-ahead log: all figures are of the database."
-    elif not (files.in_directory or file.is_snapshot):
+    elif not (member_files.in_directory or file.is_snapshot):
         yield (
             "The latest writes, and whether it fits its raft snapshot and write-ahead log: give the "
             "member's data directory, unpacked."

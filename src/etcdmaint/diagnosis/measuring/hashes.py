@@ -1,8 +1,9 @@
-"""Compares the members' checksums of all keys and values (RPC HashKV), at one revision.
+"""Compares the members' checksums of all keys and values (RPC HashKV), for `diagnose --deep`.
 
-This serves `diagnose --deep`. A member that computes its checksum blocks writes, as one that is defragmented
-does. So members are asked one at a time, with the lock, the health check and the time limit of a
-defragmentation.
+A member that computes its checksum blocks writes, as one that is defragmented does. If two members were blocked
+at once, a cluster of three would lose its quorum. So we borrow the safeguards of a defragmentation run: its
+cluster-wide lock keeps other runs away, its health checks must pass before each member is asked, and its
+estimate of the duration refuses a member that would be blocked for too long.
 """
 
 from __future__ import annotations
@@ -38,21 +39,25 @@ async def compare_hashes(
     deps: RunDependencies, *, connect: Connect = ClusterClient.connect
 ) -> Comparison:
     """Compare the voters' checksums. Whatever prevents that is returned as `unchecked`."""
+    # Set up a run that defragments no member, only to get its lock and its connections to the members.
     deps = replace(deps, request=replace(deps.request, defragment=False))
-    record = RecordWriter(deps)
-    async with ClusterView(deps, record, None, connect) as view, TaskGroup() as group:
-        lock = RunLock(deps, record, view, break_lock=False)
+    run_record = RecordWriter(deps)
+    cluster_view = ClusterView(deps, run_record, observer=None, connect=connect)
+    async with cluster_view as view, TaskGroup() as tasks:
+        lock = RunLock(deps, run_record, view, break_lock=False)
         hasher = _Hasher(lock)
-        keeper = group.create_task(lock.keep_alive())
+        lock_renewal = tasks.create_task(lock.keep_alive())
         try:
             return await hasher.compare()
         except MembersDiffer as error:
+            # The health checks have already found a difference.
             return Comparison((error.difference,))
         except EtcdmaintError as error:
             return Comparison(unchecked=str(error))
         finally:
-            keeper.cancel()
-            if not hasher.in_flight:
+            lock_renewal.cancel()
+            # While a member may be blocked, leave the lock to expire, so that no run blocks a second one.
+            if not hasher.member_may_be_busy:
                 await lock.release()
 
 
@@ -69,14 +74,18 @@ def judge_hashes(hashes: dict[Replica, KeyValueHash], revision: int) -> Comparis
 
 
 class _Hasher:
-    """Asks each voter for its checksum, while it holds the cluster's lock."""
+    """Asks each voter for its checksum, while it holds the cluster's lock.
+
+    The `RunLock` also carries the run's settings and connections, so the borrowed helpers take it as their
+    context.
+    """
 
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
         self._deps = lock.deps
         self._view = lock.cluster_view
-        self.in_flight = False
-        """Whether a member may still be computing: the lock is then left to expire."""
+        self.member_may_be_busy = False
+        """Whether a HashKV call has ended without an answer, so that the member may still be computing."""
 
     async def compare(self) -> Comparison:
         """Take the lock, and compare the voters, the leader last. A difference must be seen twice."""
@@ -102,25 +111,29 @@ class _Hasher:
         status = observation.status(member_id)
         size = status.db_size_in_use if status else 0
         full = observation.is_full
-        expected, budget = await TurnHistory(self._lock).estimate(member_id, size, full=full)
-        # `budget` is how long a member may be blocked.
-        # It must be 1.5 times (`DURATION_SAFETY_FACTOR`) the expected time.
-        if budget.seconds is not None and DURATION_SAFETY_FACTOR * expected > budget.seconds:
+        earlier_defrags = TurnHistory(self._lock)
+        # `budget` says for how long a member may be blocked.
+        expected_seconds, budget = await earlier_defrags.estimate(member_id, size, full=full)
+        if (
+            budget.seconds is not None
+            and DURATION_SAFETY_FACTOR * expected_seconds > budget.seconds
+        ):
             raise ClusterNotHealthy(
                 "TurnTooLong",
                 f"{observation.name(member_id)} may need "
-                f"{rough_duration(DURATION_SAFETY_FACTOR * expected)} for its "
+                f"{rough_duration(DURATION_SAFETY_FACTOR * expected_seconds)} for its "
                 f"checksum, and {budget.source} allows {rough_duration(budget.seconds)}; "
                 f"{self._view.target.setting_names.max_turn} sets another limit",
             )
-        return self._view.allot_turn_timeout(member_id, size, expected)
+        # A turn is one member's defragmentation, so this is the timeout that its Defragment call would get.
+        return self._view.allot_turn_timeout(member_id, size, expected_seconds)
 
     async def _compare_once(self, timeouts: dict[int, float]) -> Comparison:
         """Ask each member for its checksum at the revision that the first one has, and judge the results."""
         hashes: dict[Replica, KeyValueHash] = {}
         revision = 0
         for member_id, timeout in timeouts.items():
-            observation = await self._healthy()
+            observation = await self._wait_until_healthy()
             client = self._view.cluster.client(member_id)
             # After a linearizable read the member has reached the revision.
             response = await client.range(LOCK_KEY, timeout=self._deps.timing.rpc_timeout)
@@ -130,20 +143,22 @@ class _Hasher:
             try:
                 hashes[replica] = await client.hash_kv(revision, timeout=timeout)
             except (RPCTimeout, ConnectionLost, asyncio.CancelledError):
-                self.in_flight = True
+                self.member_may_be_busy = True
                 raise
         return judge_hashes(hashes, revision)
 
-    async def _healthy(self) -> ClusterStatus:
+    async def _wait_until_healthy(self) -> ClusterStatus:
         """Pass the health check; the member that was asked last may have to catch up first."""
         clock = self._deps.clock
         timing = self._deps.timing
+        # A defragmentation gives a member as long to answer again afterwards: 30 s by default.
         deadline = clock.monotonic() + timing.size_read_limit
+        retry_seconds = timing.queue_interval
         while not self._deps.stop.is_set():
             try:
                 return await CheckContext(self._lock).require(HEALTH_CHECKS)
             except ClusterNotHealthy as error:
                 if isinstance(error, MembersDiffer) or clock.monotonic() >= deadline:
                     raise
-            await clock.sleep(timing.queue_interval)
+            await clock.sleep(retry_seconds)
         raise StopRequested("asked to stop")

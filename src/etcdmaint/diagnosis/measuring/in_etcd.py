@@ -1,8 +1,11 @@
-"""Finds out whether the largest objects may be deleted directly in etcd, past the API server.
+"""Finds out whether the objects that fill etcd may be deleted directly in etcd, past the API server.
 
-An advised `storage purge` gets --in-etcd only under NOSPACE, or if the API servers are down. It then only
-removes keys, so it does not suit objects whose deletion does more, such as calling a webhook. `contents.py`
-adds the result to the facts, and `remedies/purge_steps.py` uses it.
+Under NOSPACE, or while the API servers are down, a diagnosis advises `storage purge --in-etcd`. That only
+removes keys. It is unsafe for objects whose ordinary deletion does more, such as calling a webhook. So this
+file checks whether the API servers are down, and which of the largest resources are safe to delete in that way.
+
+The result, `deletable_in_etcd`, maps each safe resource to the storage prefix of its cluster, such as
+/registry, which tells the advised command where the keys are.
 """
 
 from __future__ import annotations
@@ -24,53 +27,60 @@ from etcdmaint.purge.safety.deletable import skipped_in_etcd
 from etcdmaint.storage.object_reader import ObjectReader
 
 # An API server renews its Lease every ten seconds.
-_SILENCE = timedelta(minutes=1)
+_MAX_LEASE_AGE = timedelta(minutes=1)
 
 
 async def with_deletion_in_etcd(
     facts: DiagnosisFacts, client: MemberClient, object_reader: ObjectReader
 ) -> DiagnosisFacts:
     """Add `api_servers_down` and `deletable_in_etcd`. Raises EtcdError and KmsUnavailable."""
-    if prefix := facts.largest_groups[0].resource.rpartition("/")[
-        0
-    ]:  # Another cluster shares this etcd.
-        object_reader = ObjectReader(Keyspace(prefix.encode()))
+    largest = facts.largest_groups[0]
+    cluster_prefix = _other_cluster_prefix(largest)
+    if cluster_prefix:
+        object_reader = ObjectReader(Keyspace(cluster_prefix.encode()))
     cluster = _Cluster(client, object_reader)
-    # Under NOSPACE no Lease can be renewed, so they tell nothing of the time after a rescue.
+    # Under NOSPACE no Lease can be renewed, so the Leases cannot show whether the API servers are down.
     if AlarmKind.NOSPACE not in facts.alarms:
-        if not await cluster.has_stopped():
+        if not await cluster.api_servers_are_down():
             return facts
         facts = replace(facts, api_servers_down=True)
-    root = _root_of(object_reader.keyspace)
-    same_cluster = (
-        each for each in facts.largest_groups if each.resource.rpartition("/")[0] == prefix
-    )
-    # Judge the largest group, and any other of which a subgroup (`subgroup`) was found, such as its Pods' Jobs.
-    deletable = {
-        each.resource: root
-        for each in same_cluster
-        if (each is facts.largest_groups[0] or each.subgroup) and await cluster.may_delete(each)
-    }
+    deletable = {}
+    for group in facts.largest_groups:
+        # Beside the largest group, judge those in which many objects share something, such as their owner.
+        is_candidate = group is largest or group.subgroup
+        is_same_cluster = _other_cluster_prefix(group) == cluster_prefix
+        if is_candidate and is_same_cluster and await cluster.may_delete(group):
+            deletable[group.resource] = _storage_prefix(object_reader.keyspace)
     return replace(facts, deletable_in_etcd=deletable)
+
+
+def _other_cluster_prefix(group: ObjectGroup) -> str:
+    """Return the storage prefix of a second cluster in this etcd that has these objects, or "".
+
+    The resources of such a cluster are named with its prefix in front, as in "/other/pods".
+    """
+    return group.resource.rpartition("/")[0]
 
 
 def deletable_by_kind(facts: DiagnosisFacts, keyspace: Keyspace) -> dict[str, str]:
     """Return `deletable_in_etcd` without asking etcd. Custom resources are left out: they may have a hook."""
     return {
-        each.resource: _root_of(keyspace)
+        each.resource: _storage_prefix(keyspace)
         for each in facts.largest_groups
-        if "/" not in each.resource and _is_plain(each)
+        if "/" not in each.resource and _is_safe_built_in(each)
     }
 
 
-def _root_of(keyspace: Keyspace) -> str:
+def _storage_prefix(keyspace: Keyspace) -> str:
     return keyspace.root.decode("utf-8", "surrogateescape").rstrip("/") or "/"
 
 
-def _is_plain(evidence: ObjectGroup) -> bool:
+def _is_safe_built_in(objects: ObjectGroup) -> bool:
     """Whether these are of a built-in kind whose deletion only removes a key."""
-    finished = selection_of(evidence).finished
-    return not skipped_in_etcd(*resource_of(evidence), finished=finished, is_defined=False)
+    finished = selection_of(objects).finished
+    # `is_defined` is about a CustomResourceDefinition, which a built-in kind does not have.
+    skipped_work = skipped_in_etcd(*resource_of(objects), finished=finished, is_defined=False)
+    return not skipped_work
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +90,7 @@ class _Cluster:
     client: MemberClient
     object_reader: ObjectReader
 
-    async def has_stopped(self) -> bool:
+    async def api_servers_are_down(self) -> bool:
         """Return whether the API servers are down.
 
         That is so if none has its address in etcd, and no Lease of kube-system was renewed for a minute. etcd
@@ -92,30 +102,32 @@ class _Cluster:
         read = partial(self.client.range, serializable=True)
         if (await read(addresses, prefix_end(addresses), count_only=True)).count:
             return False
-        renewed = []
+        renew_times = []
         for entry in (await read(leases, prefix_end(leases))).kvs:
             lease = decode(self.object_reader.plaintext(entry) or b"")
-            try:
-                time = lease and lease.document["spec"].get("renewTime")
-                renewed += [datetime.fromisoformat(time).astimezone(UTC)] if time else []
-            except (ValueError, TypeError, LookupError, AttributeError):
-                lease = None
+            # A Lease that cannot be read may have been renewed just now.
             if lease is None:
                 return False
-        return bool(renewed) and datetime.now(UTC) - max(renewed) > _SILENCE
+            try:
+                if renew_time := lease.document["spec"].get("renewTime"):
+                    renew_times.append(datetime.fromisoformat(renew_time).astimezone(UTC))
+            except (ValueError, TypeError, LookupError, AttributeError):
+                return False
+        return bool(renew_times) and datetime.now(UTC) - max(renew_times) > _MAX_LEASE_AGE
 
-    async def may_delete(self, evidence: ObjectGroup) -> bool:
+    async def may_delete(self, objects: ObjectGroup) -> bool:
         """Return whether these objects may be deleted in etcd.
 
         A custom resource may not if a webhook of its own could refuse the deletion, or if that is not known.
         """
-        group, plural = resource_of(evidence)
-        if not is_custom(group, plural):
-            return _is_plain(evidence)
+        api_group, plural = resource_of(objects)
+        if not is_custom(api_group, plural):
+            return _is_safe_built_in(objects)
         read = partial(self.client.range, serializable=True)
-        if await CustomResources(read, self.object_reader).definition(group, plural) is None:
+        if await CustomResources(read, self.object_reader).definition(api_group, plural) is None:
             return False
         hooks = await deletion_hooks(
-            read, self.object_reader, group, plural, namespace_of(evidence)
+            read, self.object_reader, api_group, plural, namespace_of(objects)
         )
+        # The `specific` hooks name this resource or its API group. Those with only wildcards do not count.
         return not (hooks.specific or hooks.unreadable_count)

@@ -1,6 +1,8 @@
-"""Names who wrote most of the latest revisions, in the moment before a compaction drops them.
+"""Names who wrote most of etcd's latest revisions, in the moment before a compaction drops them.
 
-Quota protection, in the operator and on the command line, reports that as the cause of an incident.
+When etcd nears its quota, we compact it early. That also destroys the only evidence of who filled it. So the
+latest revisions are read first, and their top writer is recorded as the cause of the incident. The compaction
+is urgent, so this is given little time, and a failed read only leaves the cause unknown.
 """
 
 from __future__ import annotations
@@ -26,13 +28,13 @@ from etcdmaint.storage.writes.latest_changes import (
 )
 
 _SECONDS = 2.0
-_MIN_SHARE = 0.001
-"""Of the size in use. A whole history that has less explains nothing, as after another client's compaction."""
+_MIN_SHARE_OF_SIZE_IN_USE = 0.001
+_ALWAYS_ENOUGH_BYTES = MAX_CHANGE_BYTES / 8
 _LONGEST_NAME = 253
 
 
 async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | None:
-    """Return the group that wrote most of the latest revisions; None if those show nothing.
+    """Return the resource, namespace and writer with most bytes in the latest revisions, or None.
 
     It reads for at most two seconds and about 8 MiB. The result has no value and no name of an object.
     """
@@ -43,19 +45,22 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
         async with asyncio.timeout(_SECONDS):
             history = await read_history(member)
             if history.uncompacted_revisions <= MAX_CHANGE_REVISIONS:
-                min_bytes = min(
-                    MAX_CHANGE_BYTES / 8, _MIN_SHARE * (await member.status()).db_size_in_use
-                )
-            async with aclosing(
-                latest_changes(member, history.revision, history.uncompacted_revisions - 1)
-            ) as windows:
-                async for changes in windows:
+                # Another client may have just compacted. Then the few writes since are not what has filled
+                # etcd, so a history this short counts only if it has a noticeable size.
+                in_use_bytes = (await member.status()).db_size_in_use
+                min_bytes = min(_ALWAYS_ENOUGH_BYTES, _MIN_SHARE_OF_SIZE_IN_USE * in_use_bytes)
+            readings = latest_changes(member, history.revision, history.uncompacted_revisions - 1)
+            async with aclosing(readings):
+                # Each reading begins further back, and replaces the one before. So each is counted afresh,
+                # and the last one that was completed before the timeout is used.
+                async for changes in readings:
                     activity = ActivityWithTies(SystemClock(), object_reader)
+                    # Deletions, which have the version 0, show no writer.
                     activity.add(entry for entry in changes if entry.version)
     if activity is None or _written_bytes(activity) <= min_bytes:
         return None
     top_group = top_by_bytes(activity)[0]
-    # Kubernetes dates a write to the second, so two managers can both be the latest.
+    # managedFields date a write only to the second, so several field managers can be the possible writer.
     writers = {
         _without_names(each, activity) for each in (top_group.writer, *top_group.other_writers)
     }

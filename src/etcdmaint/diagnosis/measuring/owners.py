@@ -1,12 +1,12 @@
-"""Reads the workflow runs that own the objects of a diagnosis, to name who submits them.
+"""Reads the objects that own those which fill etcd, from a running member or from a database file.
 
-The runs are those of Argo or Tekton, and can be owned by further runs. So `contents.py` (for a member) and
-`file_examination.py` (for a file) repeat three steps: `unread_runs`, read those, and `with_runs`. An *outline*
-is the few fields of an object that a diagnosis needs.
+If Argo or Tekton fills etcd, the direct writer is only their controller. The one to stop is whoever submits the
+workflow runs, and a run can itself be owned by another run. So callers climb the ownerReferences level by
+level: `unread_runs` names the next owners, a `read_from_` function reads them, and `with_runs` adds them to the
+facts.
 
-A group's `workflow_runs.unread_runs` are the owners that still have to be read. A resource with a "/"
-has the prefix of another cluster in this etcd. `facts.largest_groups`, `most_written_groups` and
-`most_history_groups` are the groups with the most live data, present writes and old revisions.
+Whether objects can be deleted safely also depends on others, such as a Secret's Certificate or Helm release.
+For a database file those are read here too.
 """
 
 from __future__ import annotations
@@ -26,26 +26,37 @@ if TYPE_CHECKING:
     from etcdmaint.etcd.link import RequestPipeline
     from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 
-Outlines = Mapping[Location, DeletionMetadata | None]
-"""The objects that exist. One that cannot be read has None."""
+MetadataByLocation = Mapping[Location, DeletionMetadata | None]
+"""The parsed metadata of objects, such as their owners and writer.
+
+An object that does not exist has no entry. One that may exist, but cannot be read, has the value None.
+"""
 
 
 def unread_runs(facts: DiagnosisFacts) -> set[Location]:
-    """Return the runs whose submitter a plan may name. Those of another cluster in this etcd are left out."""
+    """Return the workflow runs that have to be read next, to find who submits them."""
+    # The advice may name a submitter for each of the largest groups, but only for the top writer of the present
+    # writes and for that of the history.
     groups = (*facts.largest_groups, *facts.most_written_groups[:1], *facts.most_history_groups[:1])
-    ours = (
-        each.workflow_runs for each in groups if each.workflow_runs and "/" not in each.resource
-    )
-    return {location for runs in ours for location in runs.unread_runs}
+    locations = set[Location]()
+    for group in groups:
+        if group.workflow_runs and not _is_of_another_cluster(group):
+            locations.update(group.workflow_runs.unread_runs)
+    return locations
 
 
-def with_runs(facts: DiagnosisFacts, owners: Outlines) -> DiagnosisFacts:
-    """Add what was read of the `unread_runs`."""
+def _is_of_another_cluster(group: ObjectGroup) -> bool:
+    """Whether the objects belong to a second cluster in this etcd, whose key prefix then begins their name."""
+    return "/" in group.resource
+
+
+def with_runs(facts: DiagnosisFacts, owners: MetadataByLocation) -> DiagnosisFacts:
+    """Return the facts with the `owners` that were read for `unread_runs`."""
 
     def completed(groups: tuple[ObjectGroup, ...]) -> tuple[ObjectGroup, ...]:
         return tuple(
             replace(each, workflow_runs=each.workflow_runs.with_owners(owners))
-            if each.workflow_runs and "/" not in each.resource
+            if each.workflow_runs and not _is_of_another_cluster(each)
             else each
             for each in groups
         )
@@ -63,37 +74,40 @@ async def read_from_member(
     link: RequestPipeline,
     object_reader: ObjectReader,
     wanted: Collection[Location],
-) -> Outlines:
+) -> MetadataByLocation:
     """Read these objects. Raises EtcdError and KmsUnavailable."""
-    outlines = {}
+    found = {}
 
     async def read(location: Location) -> None:
         key = object_reader.keyspace.key(location)
         for entry in (await client.range(key, serializable=True)).kvs:
-            outlines[location] = deletion_metadata_of(location, object_reader.plaintext(entry))
+            found[location] = deletion_metadata_of(location, object_reader.plaintext(entry))
 
     await link.map_concurrently(read, sorted(wanted))
-    return outlines
+    return found
 
 
 def read_from_file(
     file: DatabaseFile, object_reader: ObjectReader, wanted: Collection[Location]
-) -> Outlines:
-    """Read these objects in one more pass. Raises InvalidInput and KmsUnavailable."""
+) -> MetadataByLocation:
+    """Read these objects in one pass over the file. Raises InvalidInput and KmsUnavailable."""
     keyspace = object_reader.keyspace
     keys = {keyspace.key(location): location for location in wanted}
     folders = tuple({keyspace.prefix(location.group, location.resource) for location in wanted})
+    all_unreadable: dict[Location, DeletionMetadata | None] = dict.fromkeys(wanted)
     # A member that has written meanwhile may have used the pages again, which would look like damage.
     if not keys or (file.may_change and file.has_changed()):
-        return dict.fromkeys(wanted)
-    outlines = {
+        return all_unreadable
+    found = {
         location: deletion_metadata_of(location, object_reader.plaintext(entry))
         for revisions in file.revisions(folders)
         for entry in revisions.current
         if (location := keys.get(entry.key))
     }
-    # A damaged page may have held the others.
-    return dict.fromkeys(wanted) | outlines if file.fault() else outlines
+    if file.fault():
+        # A damaged page may have held the objects that were not found, so those do not count as absent.
+        return all_unreadable | found
+    return found
 
 
 def read_releases_from_file(

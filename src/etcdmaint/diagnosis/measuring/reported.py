@@ -1,7 +1,9 @@
-"""Fills the gaps of a diagnosis with what the operator has written into its EtcdConnection. Pure.
+"""Fills the gaps of a diagnosis with what the operator has written into its EtcdConnection. Does no I/O.
 
-The operator watches for much longer than `diagnose` does. It may have seen a *flood*, a stream of new objects
-that fills etcd. It also records an *incident* when it has to act, with the writer of the history that it drops.
+`diagnose` watches etcd for a few seconds, and a struggling etcd may not let it count at all. The operator
+watches all the time. So it may know of a flood, a stream of new objects that fills etcd, and of the brakes with
+which it denies those objects. When it has to compact, it also records an incident with the writer of the
+history that it drops, which nobody can find out afterwards.
 """
 
 from __future__ import annotations
@@ -21,13 +23,14 @@ from etcdmaint.quantities import rough_duration
 GROWS = "LiveDataGrows"
 TOO_LARGE = "LiveDataTooLarge"
 """Reasons of the condition Protected."""
-# An older operator, or an older CRD, has only this sentence for the source.
-_SOURCE = re.compile(
+# An older operator, or an older CRD, has no `status.flood`, and names the source only in a message such as
+# "New pods in namespace ci, written by argo, are filling etcd".
+_FLOOD_MESSAGE = re.compile(
     r"New (?:keys below (?P<prefix>.+?)|(?P<resource>\S+?))(?: in namespace (?P<namespace>\S+?))?"
     r"(?:, written by (?P<writer>.+?),)? are filling etcd"
 )
-# The operator's command is cut from its message, because it names no cluster. The plan has one that does.
-_BRAKE = re.compile(r", or run `etcdmaint brake [^`]*`[^.]*")
+# The command in the operator's message names no cluster, so it is cut. The diagnosis advises one that does.
+_BRAKE_ADVICE = re.compile(r", or run `etcdmaint brake [^`]*`[^.]*")
 
 
 def with_reported(
@@ -40,67 +43,73 @@ def with_reported(
     protected = find_condition(status.conditions, ConnectionCondition.PROTECTED) or {}
     reason = protected.get("reason")
     message = str(protected.get("message"))
-    sentences = []
+    could_not_count = facts.live_bytes is None
+    sees_no_danger = facts.seconds_until_full is None and not facts.alarms
     # A few seconds can miss a writer that the operator has followed for minutes.
-    # `seconds_until_full` is None if the diagnosis itself has found no time at which etcd is full.
-    is_missed = reason == GROWS and facts.seconds_until_full is None and not facts.alarms
-    if is_missed or (facts.live_bytes is None and reason in (GROWS, TOO_LARGE)):
-        sentences.append(f"The operator reports: {_BRAKE.sub('', message)}")
-    if facts.live_bytes is None:
+    has_missed_flood = reason == GROWS and sees_no_danger
+    sentences = []
+    if has_missed_flood or (could_not_count and reason in (GROWS, TOO_LARGE)):
+        sentences.append(f"The operator reports: {_BRAKE_ADVICE.sub('', message)}")
+    if could_not_count:
+        # Without a count of our own, the brakes show which objects have filled etcd.
         braked = (each.scope for each in status.brakes if each.state == BrakeState.IN_FORCE)
         sentences += (f"The operator has braked new {each}." for each in braked)
-    facts = replace(facts, reported=tuple(sentences), only_operator_sees_flood=is_missed)
+    facts = replace(facts, reported=tuple(sentences), only_operator_sees_flood=has_missed_flood)
+
+    # kube-apiserver announces a compaction in compact_rev_key before it makes it. One reading cannot show
+    # whether an announced compaction is just under way or has stalled, but the operator knows.
     compacting = find_condition(status.conditions, ConnectionCondition.COMPACTING) or {}
-    # One reading cannot show for how long compact_rev_key has announced a compaction. The operator knows.
     if facts.compaction_only_announced and compacting.get("reason") == "CompactionStalled":
         facts = replace(facts, checks=with_compaction_stalled(facts.checks))
     if reason == GROWS:
-        source_match = _SOURCE.match(message)
-        facts = _with_flood(
-            facts, status.flood or FloodSource(**source_match.groupdict() if source_match else {})
-        )
+        facts = _with_flood(facts, status.flood or _source_in_message(message))
     if last_incident := max(status.incidents, key=lambda each: each.last_seen_at, default=None):
-        facts = _with_incident(
-            facts, last_incident, max((now - last_incident.last_seen_at).total_seconds(), 0.0)
-        )
+        seconds_ago = max((now - last_incident.last_seen_at).total_seconds(), 0.0)
+        facts = _with_incident(facts, last_incident, seconds_ago)
     return facts
 
 
+def _source_in_message(message: str) -> FloodSource:
+    match = _FLOOD_MESSAGE.match(message)
+    return FloodSource(**match.groupdict()) if match else FloodSource()
+
+
 def _with_flood(facts: DiagnosisFacts, source: FloodSource) -> DiagnosisFacts:
-    if not (name := source.resource or source.prefix):
+    """Add the flood's source: a Kubernetes resource, or the key prefix of another application."""
+    name = source.resource or source.prefix
+    if not name:
         return facts
+    if source.prefix:
+        facts = replace(facts, non_kubernetes_prefixes=facts.non_kubernetes_prefixes | {name})
     flood = ObjectGroup(name, source.namespace or "", writer=source.writer or "", percent=100)
-    subtrees = (
-        facts.non_kubernetes_prefixes | {name} if source.prefix else facts.non_kubernetes_prefixes
-    )
-    return replace(facts, flood=flood, non_kubernetes_prefixes=subtrees)
+    return replace(facts, flood=flood)
 
 
-def _with_incident(facts: DiagnosisFacts, incident: Incident, ago: float) -> DiagnosisFacts:
-    """Add an incident of `ago` seconds ago. Its writer is used if none was found, for up to an hour."""
+def _with_incident(facts: DiagnosisFacts, incident: Incident, seconds_ago: float) -> DiagnosisFacts:
+    """Add the operator's latest incident. Its writer is used if we have found none, for up to an hour."""
     if incident.type == IncidentType.EARLY_COMPACTION:
-        facts = replace(facts, seconds_since_early_compaction=ago)
-    # A rescue drops the history that names its writer.
-    # `most_history_groups` has the writers that the diagnosis has found, and `history_bytes` is None if it
-    # could not count.
-    is_missing = not facts.most_history_groups and (
-        facts.history_bytes is None or facts.sign_of_running_rescue
-    )
-    if not ((cause := incident.cause) and is_missing and ago < HOUR):
+        facts = replace(facts, seconds_since_early_compaction=seconds_ago)
+    # The operator's writer is needed only if we could not look for one ourselves: either the history could not
+    # be counted, or a running `rescue` is compacting it away.
+    history_is_unavailable = facts.history_bytes is None or facts.sign_of_running_rescue
+    needs_writer = history_is_unavailable and not facts.most_history_groups
+    cause = incident.cause
+    if not (cause and needs_writer and seconds_ago < HOUR):
         return facts
-    writer, *tied = (cause.writer or "").split(" or ")
-    cause_row = ObjectGroup(
+    # Field managers that wrote in the same second cannot be told apart, and are recorded as "a or b".
+    writer, *other_writers = (cause.writer or "").split(" or ")
+    group = ObjectGroup(
         cause.resource,
         cause.namespace or "",
         writer=writer,
-        other_writers=tuple(tied),
+        other_writers=tuple(other_writers),
         objects=1,
         percent=cause.percent,
         sampled=True,
     )
-    by = f", written by {cause_row.writer_names}" if cause_row.writer else ""
+    by = f", written by {group.writer_names}" if group.writer else ""
     sentence = (
-        f"The operator found {rough_duration(max(round(ago), 1))} ago that {cause_row.percent}% of the latest "
-        f"revisions were of {cause_row.location}{by}."
+        f"The operator found {rough_duration(max(round(seconds_ago), 1))} ago that "
+        f"{group.percent}% of the latest revisions were of {group.location}{by}."
     )
-    return replace(facts, most_history_groups=(cause_row,), reported=(*facts.reported, sentence))
+    return replace(facts, most_history_groups=(group,), reported=(*facts.reported, sentence))

@@ -1,7 +1,8 @@
-"""Describes an advised command as fields, from which both its flags and its checks follow.
+"""Describes a command that a diagnosis advises as fields, and not as a line of text.
 
-`diagnose` runs a command's checks in advance (`cli/diagnosis/advice_checks.py`), to warn if it would refuse to
-begin.
+Advice that refuses to run wastes time in an incident. So `diagnose` runs a command's checks in advance
+(`cli/diagnosis/advice_checks.py`), and warns if the command would refuse to begin. The checks and the printed
+flags both come from one `AdvisedCall`, so that what is checked is what the user will run.
 """
 
 from __future__ import annotations
@@ -26,8 +27,10 @@ class AdvisedCommand(StrEnum):
 
     DEFRAG = "defrag"
     RESCUE = "rescue"
+    """Compacts, defragments and disarms NOSPACE, to make a full etcd writable again."""
     COMPACT = "compact"
     BRAKE = "brake"
+    """Makes the API server deny new objects of one resource."""
     PURGE = "storage purge"
     REWRITE = "storage rewrite"
 
@@ -42,28 +45,34 @@ _EFFECTS = {
 
 @dataclass(frozen=True, slots=True)
 class AdvisedCall:
-    """The options of an advised command that decide whether it may begin.
-
-    - `rule`: which members are defragmented; None for the command's default.
-    - `accept_down`: the members without which it goes on.
-    - `unsafe_versions`: the value of --allow-unsafe-version.
-    - `leader_may_stay`: whether the leader may be defragmented without a transfer.
-    - `brake`: which new objects are denied.
-    - `resource` and `in_etcd`: what a purge deletes, and whether it goes past the API server.
-    """
+    """The options of an advised command that decide whether it may begin. Each command uses only its own."""
 
     verb: AdvisedCommand
+
+    # The options of `defrag` and `rescue`:
     rule: DefragRule | None = None
+    """Which members are defragmented; None for the command's default."""
     accept_down: tuple[str, ...] = ()
+    """The members without which the command goes on."""
     unsafe_versions: str = ""
+    """The value of --allow-unsafe-version."""
     leader_may_stay: bool = False
-    brake: BrakeScope | None = None
-    resource: str = ""
-    after_compaction: bool = False
-    """Whether the `rule` counts on pages that are not free yet."""
-    in_etcd: bool = False
+    """Whether the leader may be defragmented without a transfer of its leadership."""
     without_alarm: bool = False
     """Whether a rescue begins although NOSPACE is not armed."""
+    after_compaction: bool = False
+    """Whether an earlier step of the advice frees pages. This is no flag: it tells the checks that the `rule`
+    may select members later which it does not select now.
+    """
+
+    # The option of `brake` and `rescue`:
+    brake: BrakeScope | None = None
+    """Which new objects are denied."""
+
+    # The options of `storage purge`:
+    resource: str = ""
+    in_etcd: bool = False
+    """Whether the objects are deleted directly in etcd, past the API server."""
 
     @property
     def effect(self) -> StepEffect:
@@ -73,16 +82,27 @@ class AdvisedCall:
 
     @property
     def run_flags(self) -> list[str]:
-        """These options as flags of `defrag` and `rescue`."""
+        """The flags of a `defrag` or `rescue` with these options. Callers build the other commands' flags."""
+        flags = []
+        if self.without_alarm:
+            # The advice for this case promises to drop all history but the last 5 seconds.
+            flags += ["--without-alarm", "--keep=5s"]
+        if self.leader_may_stay:
+            flags.append("--move-leader=auto")
+        if self.brake:
+            # If the user to deny is not known, the flags say USER, for a person to fill in.
+            scope_flags = self.brake.with_user_placeholder.flags("--brake-")
+            flags += [f"--brake={self.brake.resource}", *scope_flags]
         rule = self.rule or DefragRule()
-        flags = ["--without-alarm", "--keep=5s"] * self.without_alarm
-        flags += ["--move-leader=auto"] * self.leader_may_stay
-        if brake := self.brake:
-            flags += [f"--brake={brake.resource}", *brake.with_user_placeholder.flags("--brake-")]
-        flags += [f"--member={name}" for name in sorted(rule.members)] or ["--all"] * rule.all
+        if rule.members:
+            flags += [f"--member={name}" for name in sorted(rule.members)]
+        elif rule.all:
+            flags.append("--all")
         flags += [f"--accept-down={name}" for name in self.accept_down]
-        shares = {"quota-usage": rule.quota_usage_above, "fragmentation": rule.fragmentation_above}
-        flags += [f"--{name}-above={float(share):.0%}" for name, share in shares.items() if share]
+        if rule.quota_usage_above:
+            flags.append(f"--quota-usage-above={float(rule.quota_usage_above):.0%}")
+        if rule.fragmentation_above:
+            flags.append(f"--fragmentation-above={float(rule.fragmentation_above):.0%}")
         if self.unsafe_versions:
             flags.append(f"--allow-unsafe-version={self.unsafe_versions}")
         return flags

@@ -1,16 +1,12 @@
-"""Adds to each advised command the flags that lead it to the right cluster. Pure.
+"""Adds to each command that a diagnosis advises the flags that lead it to the right cluster. Does no I/O.
 
-A pasted command could otherwise reach whatever cluster is the terminal's default. `Facts.route` builds the
-`CommandBuilder`. There can be two Kubernetes clusters: the *guest* stores its objects in this etcd,
-and the *host* has the EtcdConnection or etcd's Pods.
+A pasted command could otherwise reach whatever cluster is the terminal's default, and delete objects there.
 
-Each method takes a command's words, and quotes them, because they can come from stored objects.
+Usually the user's kubeconfig leads to the cluster that stores its objects in this etcd. With a hosted control
+plane there are two clusters: the host runs etcd's Pods, and the guest stores its objects in that etcd. If the
+user's kubeconfig is not the guest's, a command for those objects gets a placeholder and a warning instead.
 
-`identity` says where the user's kubeconfig leads: to this etcd's OWN cluster, to ANOTHER, or that is UNKNOWN.
-`connection` and `statefulset` are set if the user has named etcd by --connection or --statefulset. `flags` lead
-to etcd, and `api_flags` are --kubeconfig and --context. `run_flags` describe the members, such as their quota.
-`key_flags` is --encryption-config, and `pinning_flags` name the default kubeconfig and context, if those have
-led to this etcd.
+All words of a command are quoted, because they can come from stored objects.
 """
 
 from __future__ import annotations
@@ -27,8 +23,8 @@ GUEST_KUBECONFIG = "--kubeconfig=GUEST_KUBECONFIG"
 UNPROVEN = (
     "It is not proven that your kubeconfig leads to this etcd's cluster, so check that first."
 )
-_OF_PODS = "Do not use the kubeconfig of the cluster that runs etcd's Pods."
-_CERTIFICATES = ("--cacert=CA", "--cert=CERT", "--key=KEY")
+_NOT_THE_HOSTS_KUBECONFIG = "Do not use the kubeconfig of the cluster that runs etcd's Pods."
+_TLS_PLACEHOLDERS = ("--cacert=CA", "--cert=CERT", "--key=KEY")
 
 
 def command_with_kube_flags(flags: Iterable[str], *words: str) -> str:
@@ -40,18 +36,28 @@ def command_with_kube_flags(flags: Iterable[str], *words: str) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommandBuilder:
-    """The only place that puts a cluster's flags on a command. `Facts` explains the fields that it shares."""
+    """Builds advised commands from the way in which the user has called `diagnose`."""
 
     flags: str
+    """The user's flags that lead to etcd, quoted for a shell."""
     run_flags: tuple[str, ...]
+    """The user's flags that describe the members, such as their quota."""
     api_flags: tuple[str, ...]
+    """The user's --kubeconfig and --context."""
     pinning_flags: tuple[str, ...]
+    """The default kubeconfig and context, if they have led to this etcd. Another terminal may have others."""
     key_flags: tuple[str, ...]
+    """The user's --encryption-config."""
     host_kubeconfig: str
+    """The path of the installer's kubeconfig, if commands are to use that."""
     connection: str
+    """The EtcdConnection, if the user has named etcd by --connection."""
     statefulset: str
+    """The StatefulSet, if the user has named etcd by --statefulset."""
     etcdctl_variables: frozenset[str]
+    """The names of the ETCDCTL_ variables that are set."""
     identity: ClusterIdentity
+    """Whether the user's kubeconfig leads to the cluster that stores its objects in this etcd."""
     member: MemberReport | None
     """A running voter whose data is not in doubt."""
 
@@ -62,35 +68,35 @@ class CommandBuilder:
 
     @property
     def reaches_etcd_and_api_server(self) -> bool:
-        """Whether one command can reach etcd by the user's flags, and also ask the objects' API server."""
+        """Whether one command can reach etcd by the user's flags, and also ask the objects' API server.
+
+        A command has only one kubeconfig. --statefulset needs it for the cluster of etcd's Pods, and
+        --connection for that of the EtcdConnection, so it cannot be a guest's as well.
+        """
         return not (self.statefulset or (self.connection and self.is_guest))
 
     def for_resource(self, resource: str) -> CommandBuilder:
-        """Return the route for a resource. One with a prefix belongs to another cluster in this etcd."""
+        """Return the builder for a resource. A name with a "/" belongs to another cluster in this etcd."""
         if "/" in resource and self.identity is ClusterIdentity.OWN:
             return replace(self, identity=ClusterIdentity.ANOTHER, key_flags=())
         return self
 
     def etcdmaint(self, *words: str) -> str:
-        """Return an etcdmaint command for this etcd, and for its objects' API server if it asks that.
-
-        A command that asks the API server gets `api_flags`, or for a guest the placeholder GUEST_KUBECONFIG. If
-        the user's `flags` cannot reach both, --endpoints and its credentials replace them. With --connection
-        and no guest, the user's `flags` suffice.
-        """
-        etcd_flags = self.flags
+        """Return an etcdmaint command for this etcd, and for its objects' API server if it asks that."""
         if words[:1] in (("defrag",), ("rescue",), ("diagnose",)):
             words += self.run_flags
         if words[:2] == ("storage", "purge"):
-            words += self.key_flags + (self.pinning_flags if "--in-etcd" in words else ())
-        if _asks_api_server(words) and not (self.connection and self.reaches_etcd_and_api_server):
-            # With a profile, it finds the installer's kubeconfig by itself.
+            words += self.key_flags
+            if "--in-etcd" in words:
+                words += self.pinning_flags
+        etcd_flags = self.flags
+        # The kubeconfig that finds the EtcdConnection already leads to the objects, unless they are a guest's.
+        flags_lead_to_api_server = self.connection and self.reaches_etcd_and_api_server
+        if _asks_api_server(words) and not flags_lead_to_api_server:
+            # `host_kubeconfig` is not added, because etcdmaint finds the installer's kubeconfig by itself.
             words += (GUEST_KUBECONFIG,) if self.is_guest else self.api_flags
-            etcd_flags = (
-                etcd_flags
-                if self.reaches_etcd_and_api_server
-                else shlex.join(self._endpoint_flags(self.member))
-            )
+            if not self.reaches_etcd_and_api_server:
+                etcd_flags = shlex.join(self._endpoint_flags(self.member))
         return f"etcdmaint {shlex.join(words)} {etcd_flags}".rstrip()
 
     def command_for_stored_cluster(self, *words: str) -> str:
@@ -109,26 +115,34 @@ class CommandBuilder:
     def etcdctl(self, *words: str, at: MemberReport | None = None) -> str:
         """Return an etcdctl command for the member `at`, or else for a voter that answers."""
         flags = self._endpoint_flags(at or self.member)
-        # etcdctl refuses a flag whose variable is set.
-        unset = [word for name in map(self._set_variable, flags) if name for word in ("-u", name)]
-        return shlex.join([*(["env", *unset] if unset else []), "etcdctl", *words, *flags])
+        # etcdctl refuses a flag whose variable is set, so those variables are unset for this command.
+        env_command = []
+        for name in filter(None, map(self._variable_set_for, flags)):
+            env_command += ["-u", name]
+        if env_command:
+            env_command.insert(0, "env")
+        return shlex.join([*env_command, "etcdctl", *words, *flags])
 
     def warnings(
-        self, command: str, through: ClusterIdentity | None, *, deletes_objects: bool
+        self, command: str, kubeconfig_identity: ClusterIdentity | None, *, deletes_objects: bool
     ) -> Iterator[str]:
-        """Yield the warnings for a step whose cluster or endpoints a person has to fill in or verify.
+        """Yield the warnings for a step of the advice whose cluster or endpoints a person has to check.
 
-        `command` is the step's, or "". `through` says where the kubeconfig leads, if the step changes objects
-        with it and does not verify that; else it is None.
+        `command` is "" for a step that is only described. `kubeconfig_identity` is given only if the step
+        changes objects with a kubeconfig, and does not itself verify where that leads.
         """
-        other = _OF_PODS if self.statefulset else "Your present kubeconfig is another cluster's."
+        caution = (
+            _NOT_THE_HOSTS_KUBECONFIG
+            if self.statefulset
+            else "Your present kubeconfig is another cluster's."
+        )
         has_placeholder = GUEST_KUBECONFIG in command
-        if has_placeholder or through is ClusterIdentity.ANOTHER:
-            yield f"GUEST_KUBECONFIG is that of the cluster that stores its objects in this etcd. {other}"
-        elif through is ClusterIdentity.UNKNOWN:
+        if has_placeholder or kubeconfig_identity is ClusterIdentity.ANOTHER:
+            yield f"GUEST_KUBECONFIG is that of the cluster that stores its objects in this etcd. {caution}"
+        elif kubeconfig_identity is ClusterIdentity.UNKNOWN:
             yield UNPROVEN
         elif self.is_guest and deletes_objects and not command:
-            yield f"These objects are in the cluster that this etcd serves. {other}"
+            yield f"These objects are in the cluster that this etcd serves. {caution}"
         if self.statefulset and "--endpoints=URL" in command:
             yield (
                 "This needs its own way to etcd. Run `kubectl port-forward` to each Pod that it concerns, "
@@ -139,18 +153,20 @@ class CommandBuilder:
 
     def _endpoint_flags(self, member: MemberReport | None) -> list[str]:
         """Return etcdctl's flags for a member. Capitals stand for what is not known."""
-        url = (member and member.endpoint) or "URL"
+        url = member.endpoint if member and member.endpoint else "URL"
         tls = self._given_flags("--cacert", "--cert", "--key")
-        if url.startswith("https:") and not (tls or any(map(self._set_variable, _CERTIFICATES))):
-            tls = list(_CERTIFICATES)
-        # The tunnels to Pods end with this command.
+        if url.startswith("https:") and not (
+            tls or any(map(self._variable_set_for, _TLS_PLACEHOLDERS))
+        ):
+            tls = list(_TLS_PLACEHOLDERS)
+        # With --statefulset the endpoint is a tunnel to a Pod, which closes when `diagnose` ends.
         return [
             f"--endpoints={'URL' if self.statefulset else url}",
             *tls,
             *self._given_flags("--user"),
         ]
 
-    def _set_variable(self, flag: str) -> str:
+    def _variable_set_for(self, flag: str) -> str:
         """Return the name of the flag's ETCDCTL_ variable if that is set, else ""."""
         name = f"ETCDCTL_{flag[2:].partition('=')[0].upper()}"
         return name if name in self.etcdctl_variables else ""

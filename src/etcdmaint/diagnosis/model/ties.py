@@ -1,11 +1,11 @@
-"""Samples written values, to find what their objects share and which writers cannot be distinguished.
+"""Finds out who else may have made the watched writes, and what the written objects have in common.
 
-The writer of an object is the field manager with the latest time, but that time has only whole seconds.
-Managers that wrote in the same second are *tied*: the write may be of either. A *group* is one writer's writes
-to one resource in one namespace. `analysis/top_writers.py` adds the results to each group that it reports.
+etcd does not record who wrote a value. We blame the field manager with the latest time in managedFields, but
+that time has only whole seconds. If two managers wrote in the same second, they are tied, and a diagnosis that
+named only one could blame the wrong controller.
 
-`kin` is a subgroup of objects that share something, and an `deletion_metadata` the few fields of an
-object that a diagnosis needs.
+Finding ties means parsing the objects, which is too costly for every write, so only a sample is parsed. The
+same sample shows whether the objects share an owner, or belong to workflow runs of Argo or Tekton.
 """
 
 from __future__ import annotations
@@ -23,71 +23,77 @@ from etcdmaint.storage.groups import Group, metadata_of
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import WriteActivity
 
-# The gap between two parsed values grows by one every 32 values, so that a few hundred represent a million.
-_DENSITY = 32
+# The gap between two sampled writes grows by one every 32 writes, so that a few hundred represent a million.
+_WRITES_PER_WIDER_GAP = 32
 
 
 class ActivityWithTies(WriteActivity):
-    """An Activity that also samples who else wrote in the same second as the writer of a group."""
+    """Counts all writes, as its base class does, and also parses a sample of them.
+
+    The results are asked for by `Group`: the writes of one writer (`group.by`) to one resource and namespace.
+    """
 
     def __init__(self, clock: Clock, object_reader: ObjectReader) -> None:
         super().__init__(clock, object_reader)
         self._object_reader = object_reader
-        self._managers: dict[tuple[str, str], Counter[str]] = {}
-        self._sampled_objects: dict[str, list[SampledObject]] = {}
-        self._entries_seen = self._next_sampled = 0
+        # For each resource and blamed writer: in how many of its writes each manager had the latest time.
+        self._writes_by_manager: dict[tuple[str, str], Counter[str]] = {}
+        self._objects_by_resource: dict[str, list[SampledObject]] = {}
+        self._entries_seen = 0
+        self._next_sample_index = 0  # Counts all entries, over all calls of `add`.
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these changes, and sample some of them. Each sampled one represents those up to the next."""
-        super().add(entries := list(entries))
-        while self._next_sampled < self._entries_seen + len(entries):
-            gap = 1 + self._next_sampled // _DENSITY
-            self.sample(entries[self._next_sampled - self._entries_seen], gap)
-            self._next_sampled += gap
-        self._entries_seen += len(entries)
+        entries = list(entries)
+        super().add(entries)
+        first_index = self._entries_seen
+        end_index = first_index + len(entries)
+        while self._next_sample_index < end_index:
+            gap = 1 + self._next_sample_index // _WRITES_PER_WIDER_GAP
+            self.sample(entries[self._next_sample_index - first_index], weight=gap)
+            self._next_sample_index += gap
+        self._entries_seen = end_index
 
-    def sample(self, entry: KeyValue, number: float) -> Group:
-        """Record the object and latest managers of a value that represents `number` values.
-
-        Return its group.
-        """
+    def sample(self, entry: KeyValue, weight: float) -> Group:
+        """Parse and record one write that represents `weight` writes, and return its group."""
         group = self._grouper.group(entry)
-        # `by` is the writer. Only a key of Kubernetes has a location, and so field managers.
-        if group.by and (location := self.keyspace.locate(entry.key)):
+        writer = group.by
+        # Only a Kubernetes object has a location, and so field managers.
+        if writer and (location := self.keyspace.locate(entry.key)):
             plaintext = self._object_reader.plaintext(entry)
             latest = _latest_managers(plaintext)
-            names = latest if group.by in latest else {group.by}
-            counts = self._managers.setdefault((group.resource, group.by), Counter())
-            counts.update(dict.fromkeys(names, max(round(number), 1)))
+            possible_writers = latest if writer in latest else {writer}
+            writes = self._writes_by_manager.setdefault((group.resource, writer), Counter())
+            writes.update(dict.fromkeys(possible_writers, max(round(weight), 1)))
             if entry.value:
-                sampled = SampledObject(
-                    location, number * len(entry.value), deletion_metadata_of(location, plaintext)
-                )
-                self._sampled_objects.setdefault(group.resource, []).append(sampled)
+                represented_bytes = weight * len(entry.value)
+                metadata = deletion_metadata_of(location, plaintext)
+                sampled = SampledObject(location, represented_bytes, metadata)
+                self._objects_by_resource.setdefault(group.resource, []).append(sampled)
         return group
 
     def subgroup_in(self, group: Group) -> Subgroup | None:
         """Return the subgroup of one owner's objects, if most of the group's bytes were written to those."""
-        kin = largest_subgroup(self._sampled(group), min_objects=2)
-        return kin if kin and kin.owner else None
+        subgroup = largest_subgroup(self._sampled_objects_of(group), min_objects=2)
+        return subgroup if subgroup and subgroup.owner else None
 
     def workflow_runs_in(self, group: Group) -> WorkflowRuns | None:
         """Return the runs of Argo or Tekton, if the group's writes are their ordinary work."""
         written = [
             each
-            for each in self._sampled(group)
+            for each in self._sampled_objects_of(group)
             if each.deletion_metadata and each.deletion_metadata.writer == group.by
         ]
         return runs_written_by(written, group.by)
 
-    def _sampled(self, group: Group) -> list[SampledObject]:
-        of_resource = self._sampled_objects.get(group.resource, ())
+    def _sampled_objects_of(self, group: Group) -> list[SampledObject]:
+        of_resource = self._objects_by_resource.get(group.resource, ())
         return [each for each in of_resource if group.namespace in ("", each.location.namespace)]
 
     def tied_with(self, group: Group) -> tuple[str, ...]:
         """Return the other managers that were tied with the group's writer in over a quarter of its writes."""
-        counts = self._managers.get((group.resource, group.by), Counter())
-        often = {name for name, number in counts.items() if 4 * number > counts[group.by]}
+        writes = self._writes_by_manager.get((group.resource, group.by), Counter())
+        often = {name for name, tied_writes in writes.items() if tied_writes > writes[group.by] / 4}
         return tuple(sorted(often - {group.by}))
 
 
