@@ -38,6 +38,7 @@ _MAX_UNAVAILABLE_SECONDS = 30.0
 _ATTEMPTS = 3
 # After an interruption, wait this long for the answers to deletions that were already sent.
 _LAST_ANSWER_SECONDS = 5.0
+# The result lists at most this many different failures, and as many finalizers.
 _MAX_REASONS = 20
 # After this many failures without any deletion, a refusal is assumed to apply to all objects.
 _MAX_REFUSALS = 30
@@ -49,8 +50,7 @@ class ApiDeleter:
     """Deletes objects through the API server, some at once, and no more than `rate` a second.
 
     The outcomes are counted in `result`. An object that is still terminating counts as `waiting`, until the
-    caller reports it gone with `count_as_removed`. `_due` is the time of the latest request that the rate has
-    admitted: each worker moves it on by `_pause`, and sleeps until then.
+    caller reports it gone with `count_as_removed`.
     """
 
     def __init__(
@@ -59,24 +59,25 @@ class ApiDeleter:
         self._api = api
         self._resource = resource
         self._clock = clock
-        self._pause = 1 / rate
-        self._due = clock.monotonic()
+        self._seconds_per_request = 1 / rate
+        self._next_request_at = clock.monotonic()
         self._result = result
         self.tried = 0
         self.unanswered = 0
         """How many deletions were sent, and have got no answer."""
         self._finalizers_of_waiting: dict[Location, tuple[str, ...]] = {}
-        self._answered = self._due
+        self._last_answer_at = self._next_request_at
         """When the API server last gave an answer that was not Unavailable."""
 
     async def delete(self, objects: list[tuple[Location, int]]) -> None:
         """Delete the objects. Raises KubeError if the API server forbids it, or stays unavailable."""
         await self._for_each(objects, self._delete)
 
-    async def delete_unless_written(self, objects: list[tuple[Location, int]]) -> set[Location]:
-        """Delete the objects that the API server can remove without updating them first. Return the others.
+    async def delete_unless_rewritten(self, objects: list[tuple[Location, int]]) -> set[Location]:
+        """Delete the objects whose deletion only leaves a tombstone in etcd, and return the others.
 
-        This reads each object's metadata first. Raises the errors of `delete`.
+        To delete a Pod, or an object with finalizers, the API server first rewrites it, for which the caller
+        has to find room in etcd. Each object's metadata is read to tell them apart. Raises as `delete`.
         """
         skipped = set[Location]()
 
@@ -105,22 +106,24 @@ class ApiDeleter:
     ) -> None:
         """Call `act` for each object, in several workers that share the rate limit."""
         remaining = iter(objects)
-        self._answered = self._clock.monotonic()
+        self._last_answer_at = self._clock.monotonic()
 
-        busy = set[int]()
-        interrupted = asyncio.Event()
+        workers_in_request = set[int]()
+        stopping = asyncio.Event()
 
         async def work(number: int) -> None:
             for at, revision in remaining:
-                self._due = max(self._due + self._pause, self._clock.monotonic())
-                await self._clock.sleep(self._due - self._clock.monotonic())
-                if interrupted.is_set():
+                self._next_request_at = max(
+                    self._next_request_at + self._seconds_per_request, self._clock.monotonic()
+                )
+                await self._clock.sleep(self._next_request_at - self._clock.monotonic())
+                if stopping.is_set():
                     return
-                busy.add(number)
+                workers_in_request.add(number)
                 await act(at, revision)
-                busy.remove(number)
+                workers_in_request.remove(number)
                 self.tried += 1
-                if interrupted.is_set():
+                if stopping.is_set():
                     return
 
         async with TaskGroup() as group:
@@ -128,10 +131,14 @@ class ApiDeleter:
             try:
                 await asyncio.wait(workers)
             finally:
-                # The API server carries out what it has received, so the count needs those answers.
-                interrupted.set()
-                if busy:
-                    await asyncio.wait([workers[n] for n in busy], timeout=_LAST_ANSWER_SECONDS)
+                # On Ctrl-C, leaving the task group cancels all workers. But the API server still carries out
+                # the deletions that it has received. So start no new request, and wait briefly for the answers
+                # to those in flight, which the count needs. After a normal end, there are none.
+                stopping.set()
+                if workers_in_request:
+                    await asyncio.wait(
+                        [workers[n] for n in workers_in_request], timeout=_LAST_ANSWER_SECONDS
+                    )
 
     async def _delete(self, location: Location, revision: int) -> None:
         try:
@@ -142,44 +149,50 @@ class ApiDeleter:
 
     async def _delete_and_count(self, location: Location, revision: int) -> None:
         """Delete one object, with retries while the API server is unavailable, and count the outcome."""
-        ref = ObjectRef(self._resource, location.namespace, location.name)
         for attempt in count(1):
             try:
-                answer = await self._api.delete(
-                    ref, resource_version=str(revision), propagation="Background"
-                )
-            except NotFound:
-                # Another client has deleted it, or this one, in an attempt whose answer was lost.
-                self._result.deleted += 1
-            except Conflict:
-                self._result.changed += 1
+                await self._attempt_deletion(location, revision)
             except Unavailable as error:
-                has_failed = (
+                keeps_failing = (
                     error.status == HTTPStatus.INTERNAL_SERVER_ERROR and attempt >= _ATTEMPTS
                 )
-                # A refusal by a full etcd is not retried.
-                if not has_failed and _NO_SPACE not in str(error):
-                    if self._clock.monotonic() - self._answered > _MAX_UNAVAILABLE_SECONDS:
-                        raise
-                    await self._clock.sleep(1.0)
-                    continue
-                self._count_failure(error, location)
-                return
-            except KubeError as error:
-                self._count_failure(error, location)
-                done = self._result.deleted + self._result.waiting
-                denied = isinstance(error, Forbidden) and not done
-                # Many refusals and not one deletion: the others would be refused too.
-                if denied and self._result.failed.total() > _MAX_REFUSALS:
+                etcd_is_full = _NO_SPACE in str(error)
+                if keeps_failing or etcd_is_full:
+                    self._count_failure(error, location)
+                    return
+                if self._clock.monotonic() - self._last_answer_at > _MAX_UNAVAILABLE_SECONDS:
                     raise
+                await self._clock.sleep(1.0)
             else:
-                if _is_terminating(answer):
-                    self._result.waiting += 1
-                    self._count_finalizers(location, answer["metadata"].get("finalizers") or ())
-                else:
-                    self._result.deleted += 1
-            self._answered = self._clock.monotonic()
-            return
+                self._last_answer_at = self._clock.monotonic()
+                return
+
+    async def _attempt_deletion(self, location: Location, revision: int) -> None:
+        """Send one request, and count its outcome. Raises Unavailable, and Forbidden if all are refused."""
+        ref = ObjectRef(self._resource, location.namespace, location.name)
+        try:
+            answer = await self._api.delete(
+                ref, resource_version=str(revision), propagation="Background"
+            )
+        except NotFound:
+            # Another client has deleted it, or this one, in an attempt whose answer was lost.
+            self._result.deleted += 1
+        except Conflict:
+            self._result.changed += 1
+        except Unavailable:
+            raise  # The caller decides whether to retry.
+        except KubeError as error:
+            self._count_failure(error, location)
+            accepted = self._result.deleted + self._result.waiting
+            all_are_refused = not accepted and self._result.failed.total() > _MAX_REFUSALS
+            if isinstance(error, Forbidden) and all_are_refused:
+                raise
+        else:
+            if _is_terminating(answer):
+                self._result.waiting += 1
+                self._count_finalizers(location, answer["metadata"].get("finalizers") or ())
+            else:
+                self._result.deleted += 1
 
     def _count_finalizers(self, location: Location, names: Iterable[str]) -> None:
         counts = self._result.finalizers

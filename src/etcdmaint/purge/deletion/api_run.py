@@ -33,7 +33,11 @@ _ROWS_PER_CHUNK: Final = 1000
 
 @dataclass(kw_only=True)
 class PurgeByApi(PurgeWithinQuota):
-    """Deletes the objects of a selection through the API server. Begin with `delete`."""
+    """Deletes the objects of a selection through the API server. Begin with `delete`.
+
+    This class decides which objects need room. The base class measures etcd and deletes those in portions,
+    through `_send` and `is_removed`, and counts them in `_sent_count`.
+    """
 
     deleter: ApiDeleter
     _oldest_first: bool = field(default=False, init=False)
@@ -51,23 +55,16 @@ class PurgeByApi(PurgeWithinQuota):
         `rows` are those objects. Without them, etcd is scanned again for `selection`, and whatever was created
         or changed after `revision` stays.
         """
-        # Under NOSPACE, deleting is the remedy, and other clients cannot write anyway.
-        with suppress(ClusterNotHealthy):
-            if not await has_nospace(self.etcd.cluster, self.etcd.timeout):
-                self._last_usage = await self._measure()
-                self._tombstones_need_portions = tombstones_need_portions(
-                    self._last_usage, total_tombstone_bytes
-                )
-                # Unless etcd has room to compact at once (`needs_no_steps`), the order matters. A compaction
-                # copies the objects that stay next to deleted ones in the file. The file is ordered by
-                # revision, so deleting the oldest first leaves few such neighbors.
-                self._oldest_first = not needs_no_steps(self._last_usage)
+        await self._choose_pace_and_order(total_tombstone_bytes)
         result = self.result
         deferred = PackedRows()
         async with self.environment.progress_line(self._progress):
-            remaining_rows = (rows or await self._scan_again(selection, revision, deferred)).drain()
+            if not rows:
+                rows = await self._rescan_and_delete(selection, revision, deferred)
+            # `drain` yields the rows sorted by revision, so the oldest objects come first.
+            remaining_rows = rows.drain()
             while chunk := list(islice(remaining_rows, _ROWS_PER_CHUNK)):
-                deferred.extend(await self._delete_at_once(chunk))
+                deferred.extend(await self._delete_or_defer(chunk))
             if deferred_list := PackedList(deferred.drain(), PendingDeletion._make):
                 try:
                     await self._delete_in_portions(
@@ -79,17 +76,32 @@ class PurgeByApi(PurgeWithinQuota):
         if result.deleted and not result.failed:
             self._advise_shrinking()
 
+    async def _choose_pace_and_order(self, total_tombstone_bytes: int) -> None:
+        """Measure etcd, and decide whether even tombstones need portions, and whether the oldest go first."""
+        with suppress(ClusterNotHealthy):
+            # Under NOSPACE, deleting is the remedy, and other clients cannot write anyway.
+            if await has_nospace(self.etcd.cluster, self.etcd.timeout):
+                return
+            self._last_usage = await self._measure()
+            self._tombstones_need_portions = tombstones_need_portions(
+                self._last_usage, total_tombstone_bytes
+            )
+            # Unless etcd has room to compact at once, the order matters. A compaction copies the objects that
+            # stay next to deleted ones in the file. The file is ordered by revision, so deleting the oldest
+            # first leaves few such neighbors.
+            self._oldest_first = not needs_no_steps(self._last_usage)
+
     def _progress(self) -> str:
         result = self.result
         return f"tried {self.deleter.tried} of {result.matched} {result.resource}, deleted {result.deleted}"
 
-    async def _scan_again(
+    async def _rescan_and_delete(
         self, selection: Selection, revision: int, deferred: PackedRows
     ) -> PackedRows:
-        """Scan etcd for the selected objects, because the count has kept no rows.
+        """Scan etcd for the selected objects, and delete them as they are found, or add them to `deferred`.
 
-        If the oldest must be deleted first, return all rows. Otherwise delete the objects during the scan, or
-        add them to `deferred`, and return no rows.
+        A scan goes by key and not by age. So if the oldest must go first, this deletes nothing, and returns all
+        rows for the caller to delete. Otherwise it returns no rows.
         """
         etcd = self.etcd
         rows_to_sort = PackedRows()
@@ -106,25 +118,25 @@ class PurgeByApi(PurgeWithinQuota):
                 if self._oldest_first:
                     rows_to_sort.extend(rows)
                 else:
-                    deferred.extend(await self._delete_at_once(rows))
+                    deferred.extend(await self._delete_or_defer(rows))
         return rows_to_sort
 
-    async def _delete_at_once(self, rows: Sequence[ObjectRow]) -> list[PendingDeletion]:
+    async def _delete_or_defer(self, rows: Sequence[ObjectRow]) -> list[PendingDeletion]:
         """Delete the objects that need no room in the quota, and return those that are deferred."""
         deferred = []
         needing_no_room = []
         maybe_rewritten = {}
-        for revision, key, stored_bytes, _, rewritten_bytes, *_ in rows:
+        for row in rows:
+            revision, key, stored_bytes, _decoded_bytes, rewritten_bytes, _description = row
             if (location := self.etcd.keyspace.locate(key)) is None:
                 continue
             dependent_bytes = sum(each.size for each in self._dependents_written_after(location))
-            self._deletes_owners |= bool(dependent_bytes)
-            size = rewritten_bytes or tombstone_bytes(len(key))
-            if rewritten_bytes == UNKNOWN:
-                # Assume that it is written again.
-                size = file_bytes(len(key) + stored_bytes) + tombstone_bytes(len(key))
-            deletion = PendingDeletion(revision, key, dependent_bytes + size, bool(dependent_bytes))
-            if rewritten_bytes > 0 or dependent_bytes or self._tombstones_need_portions:
+            is_owner = dependent_bytes > 0
+            self._deletes_owners |= is_owner
+            size = dependent_bytes + _bytes_added_by_deletion(key, stored_bytes, rewritten_bytes)
+            deletion = PendingDeletion(revision, key, size, has_dependents=is_owner)
+            is_rewritten = rewritten_bytes > 0
+            if is_rewritten or is_owner or self._tombstones_need_portions:
                 deferred.append(deletion)
             elif rewritten_bytes == UNKNOWN:
                 maybe_rewritten[location] = deletion
@@ -133,10 +145,8 @@ class PurgeByApi(PurgeWithinQuota):
         await self.deleter.delete(needing_no_room)
         # The API server's metadata of each object shows whether it would be written again.
         to_check = [(location, each.revision) for location, each in maybe_rewritten.items()]
-        return deferred + [
-            maybe_rewritten[location]
-            for location in await self.deleter.delete_unless_written(to_check)
-        ]
+        skipped = await self.deleter.delete_unless_rewritten(to_check)
+        return deferred + [maybe_rewritten[location] for location in skipped]
 
     async def _send(self, objects: Sequence[PendingDeletion]) -> None:
         locate = self.etcd.keyspace.locate
@@ -153,3 +163,13 @@ class PurgeByApi(PurgeWithinQuota):
         if is_removed and (location := self.etcd.keyspace.locate(deleted.key)):
             self.deleter.count_as_removed(location)
         return is_removed
+
+
+def _bytes_added_by_deletion(key: bytes, stored_bytes: int, rewritten_bytes: int) -> int:
+    """Return by how much the deletion of an object grows etcd's file, not counting its dependents."""
+    if rewritten_bytes == UNKNOWN:
+        # The scan could not tell whether the API server writes it again, so assume that it does.
+        return file_bytes(len(key) + stored_bytes) + tombstone_bytes(len(key))
+    if rewritten_bytes == 0:
+        return tombstone_bytes(len(key))
+    return rewritten_bytes  # This includes the tombstone.

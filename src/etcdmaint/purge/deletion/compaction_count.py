@@ -1,16 +1,15 @@
 """Estimates how many compactions a purge needs, by simulating it with the purge's own rules. Pure.
 
 To delete a Pod, or an object with finalizers, the API server writes it once more. If etcd has no room for all
-of that, the purge deletes in *batches*, and compacts between them. `storage purge` and `diagnose` print the
+of that, the purge deletes in batches, and compacts between them. `storage purge` and `diagnose` print the
 estimate. They give no time for the compactions, because nothing has measured their pace yet.
 
 All objects count as alike. Batches are largest if no other value lies between the objects in etcd's file. They
 are smallest if all other values do, and the file has no usable free page. Only the purge finds out which it is,
 so the estimate is a range.
 
-`usage.bytes_below_quota` is by how many bytes the file is below the quota. The *reserve* is the part of that
-which is left to other clients. A compaction needs room too: it copies the values that share a page
-with a deleted one.
+A batch must leave two kinds of room in the quota: a reserve for other clients, and room for its own compaction,
+which copies the neighbors of each deleted object, that is, the values that share a page with it.
 """
 
 from __future__ import annotations
@@ -92,13 +91,14 @@ def count_compactions(
         usage, in_use=max(min(usage.in_use, usage.values.total_bytes), objects.freed_bytes, 1)
     )
     if objects.are_owners:
-        # Their dependents may lie beside any value, so a batch is sized for a compaction in one step.
-        number = _simulate(usage, objects, math.inf)
+        # Where their dependents lie in the file is not known, so nothing bounds the neighbors. As in the real
+        # purge, a batch then assumes that its compaction copies the largest values in etcd.
+        number = _simulate(usage, objects, neighbor_bytes_each=math.inf)
         return CompactionCount(number, number, history_seconds)
     # The best case: no other value lies between the objects.
-    least = _simulate(usage, objects, 0.0)
-    # The worst case: all other values lie between them. A few large values, which a sample can miss, make all
-    # copies count.
+    least = _simulate(usage, objects, neighbor_bytes_each=0.0)
+    # The worst case: all other values lie between them. `usage.values` is a sample, which can miss a few large
+    # values, and so underestimate the copies. Pretend that all data is one value, so that it limits nothing.
     usage = replace(usage, values=ValueSizes.from_size_counts([(usage.in_use, 1)]))
     other_bytes_per_object = (usage.in_use - objects.freed_bytes) / objects.count
     most = _simulate(usage, objects, other_bytes_per_object, is_scattered=True)
@@ -106,42 +106,43 @@ def count_compactions(
 
 
 def _simulate(
-    usage: QuotaUsage, objects: DeletionsNeedingRoom, beside: float, *, is_scattered: bool = False
+    usage: QuotaUsage,
+    objects: DeletionsNeedingRoom,
+    neighbor_bytes_each: float,
+    *,
+    is_scattered: bool = False,
 ) -> float:
-    """Play the purge batch by batch, and return the number of its compactions.
+    """Play the purge batch by batch, and return the number of its compactions, or infinity if it gets stuck.
 
-    `beside` is the bytes of other values that a compaction copies for each object. If the free space
-    `is_scattered`, the first batch and its compaction grow the file up to the reserve for other clients.
+    Each batch is the largest that fits. Its compaction frees pages, so the next one can usually be larger. Once
+    batches stop growing, the purge cuts the reserve for other clients. Once that cannot be cut either, all
+    further batches are alike: with 1,000 objects left and 300 in a batch, four more compactions follow.
+
+    A compaction copies `neighbor_bytes_each` for each object. If the free space `is_scattered`, the first batch
+    and its compaction cannot use it, and grow the file until only the reserve is left.
     """
     reserve = purge_reserve(usage)
-    spare = reserve if is_scattered else usage.bytes_below_quota
+    max_bytes_below_quota = reserve if is_scattered else usage.bytes_below_quota
     compactions = 1
     remaining = objects.count
-    previous_batch = 0
+    previous_batch_size = 0
     while True:
-        overflows = partial(_overflows, PurgeRound(usage, reserve), objects, beside)
-        # The largest batch that does not overflow.
+        overflows = partial(_overflows, PurgeRound(usage, reserve), objects, neighbor_bytes_each)
+        # A binary search for the largest batch that does not overflow.
         deleted = bisect_left(range(1, remaining + 1), True, key=overflows)
         remaining -= deleted
         if not remaining:
             return compactions
-        usage = _after_writing(usage, objects, deleted)
-        freed_bytes = (objects.written_bytes + objects.freed_bytes) * deleted // objects.count
-        usage = replace(
-            usage,
-            in_use=max(0, usage.in_use - freed_bytes),
-            bytes_below_quota=min(usage.bytes_below_quota, spare),
-        )
-        # Batches have stopped growing, so the purge takes a part of the reserve, if it still can.
-        if deleted <= previous_batch:
-            smaller = smaller_purge_reserve(usage, reserve)
-            if smaller == reserve:
-                # All further batches are alike.
-                return compactions + (math.ceil(remaining / deleted) if deleted else math.inf)
-            reserve = smaller
+        usage = _after_compacted_batch(usage, objects, deleted, max_bytes_below_quota)
+        if deleted <= previous_batch_size:
+            smaller_reserve = smaller_purge_reserve(usage, reserve)
+            if smaller_reserve == reserve:
+                further_batches = math.ceil(remaining / deleted) if deleted else math.inf
+                return compactions + further_batches
+            reserve = smaller_reserve
         if deleted:
             compactions += 1
-        previous_batch = deleted
+        previous_batch_size = deleted
 
 
 def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: int) -> QuotaUsage:
@@ -152,10 +153,28 @@ def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: in
     )
 
 
+def _after_compacted_batch(
+    usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: int, max_bytes_below_quota: int
+) -> QuotaUsage:
+    """Return etcd's usage after a batch and its compaction, which frees pages but never shrinks the file."""
+    usage = _after_writing(usage, objects, deleted)
+    freed_bytes = (objects.written_bytes + objects.freed_bytes) * deleted // objects.count
+    return replace(
+        usage,
+        in_use=max(0, usage.in_use - freed_bytes),
+        bytes_below_quota=min(usage.bytes_below_quota, max_bytes_below_quota),
+    )
+
+
 def _overflows(
-    purging: PurgeRound, objects: DeletionsNeedingRoom, beside: float, deleted: int
+    batch: PurgeRound, objects: DeletionsNeedingRoom, neighbor_bytes_each: float, deleted: int
 ) -> bool:
     """Return whether a batch of so many deletions is too large for the file."""
-    usage = _after_writing(purging.start, objects, deleted)
-    room = purging.room_after(usage, 0, deleted, beside * deleted)
-    return room < 0 or not purging.leaves_room(usage, 0)
+    usage = _after_writing(batch.start, objects, deleted)
+    # `usage` includes the batch's writes already, so the size that is still to be written is 0.
+    spare_bytes = batch.room_after(
+        usage, size=0, count=deleted, copied=neighbor_bytes_each * deleted
+    )
+    compaction_fits = spare_bytes >= 0
+    # A batch may grow the file by only half of the room above the reserve, so that later ones fit too.
+    return not (compaction_fits and batch.leaves_room(usage, size=0))

@@ -4,7 +4,7 @@ A deletion first makes etcd grow: it leaves a tombstone, and Kubernetes' garbage
 object's dependents again. Under NOSPACE, only the disk limits the purge. Otherwise that growth must fit into
 the quota. If it does not fit at once, the objects are deleted in portions, between which etcd is measured.
 
-A rescue (`etcdmaint rescue`, or the operator's) may disarm NOSPACE during the purge, and etcd may fill up
+A rescue, which compacts, defragments and disarms NOSPACE, may run during the purge, and etcd may then fill up
 again. So the alarm is read again every few thousand objects.
 """
 
@@ -46,19 +46,26 @@ _TRANSIENT_REASONS: Final = ("NoSpace", "MemberUnreachable", "NoReader")
 
 
 class _RestFits(Exception):
-    """Ends the slow deletion in portions, because the remaining objects now fit at once."""
+    """A compaction has made room for all remaining objects, so the slow deletion in portions can end.
+
+    The loop over the portions has no early exit, so `compact` raises this, and `_delete_group` catches it.
+    """
 
 
 @dataclass(kw_only=True)
 class PurgeInEtcd(PurgeWithinQuota):
-    """Deletes the `plain_objects` objects first, and then the `owners`. Begin with `delete`."""
+    """Deletes the `plain_objects` first, and then the `owners`. Begin with `delete`.
+
+    The base class measures etcd, and runs the deletion in portions, from which it calls `_send`, `is_removed`
+    and `compact`. Both classes add the deletions that they have sent to `_sent_count`.
+    """
 
     deleter: KeyDeleter
     nospace_armed: bool
     plain_objects: ObjectsToDelete
     owners: ObjectsToDelete = field(default_factory=ObjectsToDelete)
     """The objects with dependents that the garbage collector writes again."""
-    _sent_count_after_group: int = 0
+    _sent_count_at_group_end: int = 0
     _has_checked_disks: bool = False
     _wait_reason: str = ""
     _next_poll_at: float = 0.0
@@ -88,7 +95,8 @@ class PurgeInEtcd(PurgeWithinQuota):
         self.plain_objects = ObjectsToDelete()
         dependent_sizes = []
         for row in counted.rows.drain():
-            location = self.etcd.keyspace.locate(row[1])
+            _revision, key, *_ = row
+            location = self.etcd.keyspace.locate(key)
             if location and not (are_jobs and dependents.owns_pods(location)):
                 sizes = [each.size for each in dependents.rewritten_dependents_of(location)]
                 (self.owners if sizes else self.plain_objects).add([row])
@@ -162,29 +170,34 @@ class PurgeInEtcd(PurgeWithinQuota):
         Each iteration decides anew. `fits` stays true, without another measurement, until NOSPACE is armed.
         """
         remaining: Iterator[PendingDeletion] = map(self._pending, group.rows.drain())
-        self._sent_count_after_group = self._sent_count + group.count
+        self._sent_count_at_group_end = self._sent_count + group.count
         fits = False
-        while self._sent_count < self._sent_count_after_group:
+        while self._sent_count < self._sent_count_at_group_end:
             try:
                 await self._wait_for_maintenance()
-                await self._read_alarm()
+                await self._follow_nospace_alarm()
                 if self.nospace_armed and not fits_under_nospace:
                     raise ClusterNotHealthy("NoRoom", "NOSPACE was armed meanwhile.")
-                fits = not self.nospace_armed and (fits or await self._rest_fits())
+                if self.nospace_armed:
+                    fits = False
+                elif not fits:
+                    fits = await self._measure_whether_rest_fits()
                 if self.nospace_armed or fits:
                     # The rows are unpacked while etcd works.
                     await self.deleter.delete(islice(remaining, _OBJECTS_PER_CHUNK))
                     self._sent_count = min(
-                        self._sent_count + _OBJECTS_PER_CHUNK, self._sent_count_after_group
+                        self._sent_count + _OBJECTS_PER_CHUNK, self._sent_count_at_group_end
                     )
                     continue
+                # A list, because `_RestFits` or a transient error can end the portions early. The next
+                # iteration must then go on with the first object that was not sent.
                 objects = PackedList(remaining, PendingDeletion._make)
                 sent_before = self._sent_count
                 try:
                     await self._delete_in_portions(objects, _OBJECTS_PER_CHUNK)
                 finally:
-                    # If the portions have ended early, the next iteration goes on with the unsent objects.
-                    remaining = iter(objects[self._sent_count - sent_before :])
+                    sent_in_portions = self._sent_count - sent_before
+                    remaining = iter(objects[sent_in_portions:])
             except _RestFits:
                 fits = True
             except TRANSIENT_ERRORS as error:
@@ -194,13 +207,17 @@ class PurgeInEtcd(PurgeWithinQuota):
 
     def _pending(self, row: ObjectRow) -> PendingDeletion:
         """Return the deletion of a row, with the bytes of its tombstone and of its dependents' writes."""
-        revision, key, _, decoded, *_ = row
+        revision, key, _stored_bytes, decoded_bytes, *_ = row
         location = self.etcd.keyspace.locate(key) if self._deletes_owners else None
         dependent_bytes = (
             sum(each.size for each in self._dependents_written_after(location)) if location else 0
         )
         return PendingDeletion(
-            revision, key, dependent_bytes + tombstone_bytes(len(key)), bool(location), decoded
+            revision,
+            key,
+            size=dependent_bytes + tombstone_bytes(len(key)),
+            has_dependents=bool(location),
+            decoded_bytes=decoded_bytes,
         )
 
     async def _wait_for_maintenance(self) -> None:
@@ -226,7 +243,7 @@ class PurgeInEtcd(PurgeWithinQuota):
         # A member that hangs makes each poll slow. So polls get at most a fifth of the time.
         self._next_poll_at = began + 5 * (clock.monotonic() - began)
 
-    async def _read_alarm(self) -> None:
+    async def _follow_nospace_alarm(self) -> None:
         """Read NOSPACE. Check the disks when it is first seen, and allow compactions when it ends."""
         was_armed = self.nospace_armed
         self.nospace_armed = await has_nospace(self.etcd.cluster, self.etcd.timeout)
@@ -240,10 +257,11 @@ class PurgeInEtcd(PurgeWithinQuota):
                 _DEFAULT_HISTORY_SECONDS if self.history_seconds is None else self.history_seconds
             )
 
-    async def _rest_fits(self) -> bool:
+    async def _measure_whether_rest_fits(self) -> bool:
         """Return whether the remaining objects can be deleted without portions.
 
-        Owners always need portions. Plain objects do not if the quota is unknown.
+        Owners always need portions. Plain objects do not if the quota is unknown. The measurement is kept,
+        because the base class explains a lack of room with it.
         """
         self._tombstones_need_portions = False
         if self._deletes_owners:
@@ -257,7 +275,7 @@ class PurgeInEtcd(PurgeWithinQuota):
         # The tombstones of the unsent objects: with 250 of 1,000 left, a quarter of all tombstone bytes.
         remaining_bytes = (
             self.plain_objects.tombstone_bytes
-            * (self._sent_count_after_group - self._sent_count)
+            * (self._sent_count_at_group_end - self._sent_count)
             // self.plain_objects.count
         )
         self._tombstones_need_portions = tombstones_need_portions(self._last_usage, remaining_bytes)
@@ -266,7 +284,7 @@ class PurgeInEtcd(PurgeWithinQuota):
     async def compact(self) -> None:
         """Compact etcd. Raise _RestFits if the freed pages have room for all remaining tombstones."""
         await super().compact()
-        if await self._rest_fits():
+        if await self._measure_whether_rest_fits():
             raise _RestFits
 
     async def _send(self, objects: Sequence[PendingDeletion]) -> None:

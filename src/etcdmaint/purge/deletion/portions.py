@@ -1,14 +1,12 @@
 """Deletes objects in portions that etcd's file has room for, and compacts when the room runs out.
 
-To delete a Pod, or an object with finalizers, the API server first writes it once more. The object is then
-*terminating* until its key is removed. A *portion* is the deletions between two measurements of etcd. A *batch*
-is the portions between two compactions. Its compaction frees both revisions of each removed object, so the next
-batch can be larger. The loop itself is in the base class `PortionWriter`, which calls the methods here.
+To delete a Pod, or an object with finalizers, the API server first writes it once more, and removes its key
+only later. Deleting many at once can therefore raise NOSPACE. So we delete a small portion, measure etcd, and
+repeat until nothing more fits. Then we compact, which ends a batch of such portions. The compaction frees both
+revisions of each removed object, so the next batch can be larger.
 
-Names here call a batch a *round*. The base class has `_written`, the deletions of this batch so far, and
-`_usage`, the last measurement, whose `bytes_below_quota` is by how many bytes the file is below the quota. The
-*reserve* is the part of that which is left to other clients. *Neighbors* are the values that share a page with
-a removed object. A compaction copies them, and so needs room too.
+Not all of the quota is ours. A reserve stays free for other clients. And the compaction needs room itself,
+because it copies the neighbors of each removed object: the values that share a page with it.
 """
 
 from __future__ import annotations
@@ -50,7 +48,7 @@ class PurgeEnd(Enum):
 
 
 class PortionDeleter(Protocol):
-    """The requests that a purge in portions sends to the cluster. `room` provides them."""
+    """The requests that a purge in portions sends to the cluster."""
 
     async def usage(self) -> QuotaUsage:
         """Measure etcd, with all that was written."""
@@ -70,20 +68,18 @@ class PortionDeleter(Protocol):
 
 @dataclass
 class PortionedPurge(PortionWriter[PendingDeletion]):
-    """Deletes `objects`, which are sorted by revision.
+    """Deletes `objects`, which are sorted by revision. Begin with `run`.
 
-    Before it compacts, it waits up to `removal_wait_seconds` seconds for a terminating object to be
-    removed. If a whole batch stays, and etcd has no room for more such objects, it waits
-    `give_up_after_seconds` seconds more, and then gives up.
-    `history` is the number of revisions that are not compacted.
+    The base class has the loop, `_write_in_portions`, which repeats these steps:
 
-    The inherited `_write_in_portions` sizes each portion by `_room`, and passes it to `_send`. If no object
-    fits, it calls `_make_room`. `_refresh` stores the result of `_measure` in `_usage`, and `_begin_round` also
-    resets the batch's counts.
+    1. `_refresh` calls `_measure`, and stores the result in `_usage`.
+    2. `_room` says how many of the next objects fit.
+    3. `_send` deletes those, and `_written` counts them until the batch ends. If none fits, `_make_room` is
+       called instead.
 
-    - `_rest_fits`: all remaining objects fitted when this batch began, so it need leave no room for a next.
-    - `_uses_free_pages`: the last batch was written mostly into freed pages, so the reserve may shrink.
-    - `_end`: what `run` returns if `_make_room` gives up.
+    Before a compaction, it waits up to `removal_wait_seconds` for a terminating object to go. If a whole
+    batch stays, and no further object fits, it waits `give_up_after_seconds` more, and then gives up. `history`
+    is the number of revisions that are not compacted at the start.
     """
 
     objects: Sequence[PendingDeletion]
@@ -92,7 +88,7 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
     removal_wait_seconds: float
     give_up_after_seconds: float
     # The index of the next object to delete.
-    _next: int = 0
+    _next_index: int = 0
     _neighbors: Neighbors | None = None
     # Deleted in this batch, and not yet seen to be removed. A compaction may copy their new revisions.
     _terminating: deque[PendingDeletion] = field(default_factory=deque)
@@ -101,11 +97,15 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
 
     def __post_init__(self) -> None:
         super().__init__(self.history)
-        self._terminating_bytes = self._previous_batch_size = 0
+        self._terminating_bytes = 0
+        self._previous_batch_size = 0
         self._owner_indexes = [at for at, each in enumerate(self.objects) if each.has_dependents]
-        self._round = PurgeRound(QuotaUsage(), 0)
-        self._has_compacted = self._rest_fits = self._uses_free_pages = False
-        self._end = PurgeEnd.NO_ROOM
+        self._batch = PurgeRound(QuotaUsage(), 0)
+        self._has_compacted = False
+        self._is_last_batch = False
+        # Whether the previous batch was written mostly into pages that a compaction had freed.
+        self._uses_free_pages = False
+        self._why_given_up = PurgeEnd.NO_ROOM
 
     async def run(self) -> PurgeEnd:
         """Delete as much as fits, compact, and go on. Raises what the deleter raises."""
@@ -119,21 +119,21 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
             await self.deleter.read_neighbors(self._neighbors)
             await asyncio.to_thread(self._neighbors.copied, 0, 0)  # the first call sorts all values
             await self._refresh()
-        self._plan_round(min(reserve, purge_reserve(self._usage)))
+        self._plan_batch(min(reserve, purge_reserve(self._usage)))
         if not await self._write_in_portions(self.objects):
-            return self._end
+            return self._why_given_up
         await self._refresh()
         # Where room was short, go on waiting for as long as terminating objects are being removed.
         while self._has_compacted and await self._wait_for_removal(self.removal_wait_seconds):
             pass
         return PurgeEnd.DONE
 
-    def _plan_round(self, reserve: int) -> None:
+    def _plan_batch(self, reserve: int) -> None:
         """Begin a batch that leaves `reserve` bytes of the quota to other clients."""
         self._terminating.clear()
         self._terminating_bytes = 0
-        self._round = PurgeRound(self._usage, reserve)
-        self._rest_fits = self._has_room_for(self.objects[self._next :])
+        self._batch = PurgeRound(self._usage, reserve)
+        self._is_last_batch = self._has_room_for(self.objects[self._next_index :])
 
     async def _compact(self) -> None:
         await self.deleter.compact()
@@ -156,7 +156,7 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
 
     async def _send(self, portion: Sequence[PendingDeletion]) -> None:
         await self.deleter.write(portion)
-        self._next += len(portion)
+        self._next_index += len(portion)
         self._terminating += portion
 
     def _room(self, size: int, items: int) -> float:
@@ -164,19 +164,22 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
 
         That leaves room for what the batch's compaction will copy.
         """
-        first = self._next - self._written
-        end = self._next + items
-        # A batch leaves room for later ones, unless it is the last, or has only one object.
-        if not (self._rest_fits or end == first + 1 or self._round.leaves_room(self._usage, size)):
+        # The batch would then be `objects[first:end]`.
+        first = self._next_index - self._written
+        end = self._next_index + items
+        batch_size = end - first
+        must_leave_room_for_later_batches = not self._is_last_batch and batch_size != 1
+        if must_leave_room_for_later_batches and not self._batch.leaves_room(self._usage, size):
             return 0
-        copied = math.inf
-        # The neighbors bound the copies only in a batch without owners: where dependents lie is not known.
-        # Equal positions in `_owner_indexes` mean that no object from `first` to `end` has dependents.
-        if self._neighbors and bisect_left(self._owner_indexes, end) == bisect_left(
-            self._owner_indexes, first
-        ):
-            copied = self._neighbors.copied(first, end) + self._terminating_bytes + size
-        return self._round.room_after(self._usage, size, end - first, copied)
+        copied_bytes = math.inf
+        # Where dependents lie in the file is not known, so the neighbors bound the copies only without owners.
+        if self._neighbors and not self._has_owner_between(first, end):
+            copied_bytes = self._neighbors.copied(first, end) + self._terminating_bytes + size
+        return self._batch.room_after(self._usage, size, count=batch_size, copied=copied_bytes)
+
+    def _has_owner_between(self, first: int, end: int) -> bool:
+        """Return whether any of `objects[first:end]` has dependents."""
+        return bisect_left(self._owner_indexes, first) != bisect_left(self._owner_indexes, end)
 
     async def _make_room(self, left: Sequence[PendingDeletion]) -> bool:
         """Wait for a removal, or else end the batch with a compaction. Return False to give up."""
@@ -186,27 +189,31 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
         deleted = self._written
         # Not even one object fits after a compaction. Only a smaller reserve can help.
         if self._has_compacted and not deleted:
-            before = self._round.reserve
-            self._plan_round(self._next_reserve(deleted))
-            return self._round.reserve < before
-        size = sum(each.size for each in self.objects[self._next - deleted : self._next])
-        # If the file grew by less than half of what was written, etcd has reused freed pages.
-        self._uses_free_pages = (
-            self._round.start.bytes_below_quota - self._usage.bytes_below_quota < size / 2
-        )
+            old_reserve = self._batch.reserve
+            self._plan_batch(self._next_reserve(deleted))
+            return self._batch.reserve < old_reserve
+        self._uses_free_pages = self._batch_has_reused_pages()
         await self._compact()
-        # No object of this batch was removed, so it has freed nothing. Go on only if the next object fits
-        # without a smaller reserve, or once objects are removed after all.
-        if 0 < deleted == len(self._terminating) and not self._has_room_for(left[:1]):
+        # The compaction cannot free objects that are still terminating.
+        none_was_removed = deleted > 0 and len(self._terminating) == deleted
+        if none_was_removed and not self._has_room_for(left[:1]):
             if not await self._wait_for_removal(self.give_up_after_seconds):
-                self._end = PurgeEnd.NOT_REMOVED
+                self._why_given_up = PurgeEnd.NOT_REMOVED
                 return False
+            # Removals have begun after all. Wait for as long as they go on, and then free their space.
             while await self._wait_for_removal(self.give_up_after_seconds):
                 pass
             await self._compact()
-        self._plan_round(self._next_reserve(deleted))
+        self._plan_batch(self._next_reserve(deleted))
         self._previous_batch_size = deleted
         return True
+
+    def _batch_has_reused_pages(self) -> bool:
+        """Return whether the file has grown by less than half of what this batch has written."""
+        first = self._next_index - self._written
+        written_bytes = sum(each.size for each in self.objects[first : self._next_index])
+        file_growth = self._batch.start.bytes_below_quota - self._usage.bytes_below_quota
+        return file_growth < written_bytes / 2
 
     def _next_reserve(self, deleted: int) -> int:
         """Return the reserve after a batch of so many deletions: a smaller one if batches no longer grow.
@@ -214,7 +221,7 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
         The file never shrinks, and each compaction may have grown it by a page of large values. The reserve
         shrinks only while etcd writes into freed pages, because other clients can then use those too.
         """
-        reserve = self._round.reserve
+        reserve = self._batch.reserve
         if not self._uses_free_pages or deleted > self._previous_batch_size:
             return reserve
         return smaller_purge_reserve(self._usage, reserve)

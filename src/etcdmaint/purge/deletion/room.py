@@ -72,10 +72,13 @@ _WHY_OWNERS_WAIT: Final = (
 
 @dataclass(kw_only=True)
 class PurgeWithinQuota(ABC):
-    """What `api_run.PurgeByApi` and `etcd_run.PurgeInEtcd` share. Each sends the deletions in its own way.
+    """The base of the purge through the API server, and of the one in etcd itself. Its parts, in order:
 
-    A subclass passes the objects that need room to `_delete_in_portions`. There `PortionedPurge` chooses the
-    size of each portion, and calls back `usage`, `write`, `is_removed`, `read_neighbors` and `compact`.
+    1. Before anything is deleted, `find_dependents` or `use_dependents` learns what the garbage collector will
+       write, and `count_compactions` makes the estimate that the user is shown.
+    2. A subclass passes the objects that need room to `_delete_in_portions`, which runs a `PortionedPurge`.
+    3. That only decides what fits. For all I/O it calls the methods from `usage` on: it measures (`usage`),
+       deletes a portion (`write`), and repeats. If nothing fits, it waits (`is_removed`), and calls `compact`.
     """
 
     etcd: PurgedEtcd
@@ -88,8 +91,10 @@ class PurgeWithinQuota(ABC):
 
     def __post_init__(self) -> None:
         self._sampler = ValueSizeSampler(SystemClock())
+        # The latest measurement, which messages quote. A subclass that measures updates it too.
         self._last_usage = QuotaUsage()
         self._ids_reported_absent: set[int] = set()
+        # The deletions sent so far, and what that count will be when `_delete_in_portions` is done.
         self._sent_count = 0
         self._sent_count_after_portions = 0
         # None while etcd is known to have room for all dependents, or they have not been read.
@@ -121,9 +126,11 @@ class PurgeWithinQuota(ABC):
         `dependents` has those that were read already, and `spans_to_scan` may contain more. With `all_pods`,
         the owners of all Pods must be known, however much room there is. Raises as `find_dependents`.
         """
+        # Without a measurement, nothing below is assumed to fit, which is also what `all_pods` asks for.
         usage = None
-        with suppress(ClusterNotHealthy):
-            usage = None if all_pods else await self.usage()
+        if not all_pods:
+            with suppress(ClusterNotHealthy):
+                usage = await self.usage()
         # Even a second copy of all that etcd stores would fit, so no dependent can fill it.
         if usage and has_room(usage, usage.in_use, usage.values.count):
             return
@@ -135,11 +142,7 @@ class PurgeWithinQuota(ABC):
         advice = "Encrypted objects need --encryption-config, and KMS v1 also --decrypt-kms"
         unread_pod_sizes = dependents.unreadable_pod_sizes
         owns_pods = resource.group in _WORKLOAD_GROUPS or resource.kind == "ReplicationController"
-        if (
-            unread_pod_sizes
-            and owns_pods
-            and not (usage and has_room(usage, sum(unread_pod_sizes), len(unread_pod_sizes)))
-        ):
+        if unread_pod_sizes and owns_pods and not _are_known_to_fit(unread_pod_sizes, usage):
             pods = format_count(len(unread_pod_sizes), "Pod", "Pods")
             why = "" if all_pods else " etcd may have no room to write those again."
             raise ClusterNotHealthy(
@@ -172,23 +175,31 @@ class PurgeWithinQuota(ABC):
             usage = await self.usage()
         except (ClusterNotHealthy, EtcdError):
             return CompactionCount()
-        owners = dependent_bytes = 0
-        for location in to_delete.locations(self.etcd.keyspace) if self._dependents else ():
-            size = sum(each.size for each in self._dependents_written_after(location))
-            owners += bool(size)
-            dependent_bytes += size
-        all_need_room = tombstones_need_portions(usage, to_delete.tombstone_bytes)
-        number = to_delete.count if all_need_room else max(rewritten, owners)
-        tombstone_bytes = to_delete.tombstone_bytes * number // to_delete.count
-        # The size of an average object.
-        size = file_bytes((to_delete.key_bytes + to_delete.stored_bytes) // to_delete.count)
-        needing_room = DeletionsNeedingRoom(
-            number,
-            written_bytes=rewritten * size + tombstone_bytes + dependent_bytes,
-            freed_bytes=number * size + dependent_bytes,
-            are_owners=bool(owners),
-        )
+        needing_room = self._deletions_needing_room(to_delete, rewritten, usage)
         return count_compactions(usage, needing_room, self.history_seconds)
+
+    def _deletions_needing_room(
+        self, to_delete: ObjectsToDelete, rewritten: int, usage: QuotaUsage
+    ) -> DeletionsNeedingRoom:
+        """Estimate how many objects are deleted in portions, and what that writes and frees, by their mean."""
+        owner_count = 0
+        dependent_bytes = 0
+        if self._dependents:
+            for location in to_delete.locations(self.etcd.keyspace):
+                if size := sum(each.size for each in self._dependents_written_after(location)):
+                    owner_count += 1
+                    dependent_bytes += size
+        # Rewritten objects and owners need room, and may be the same ones. If tombstones do not fit, all do.
+        all_need_room = tombstones_need_portions(usage, to_delete.tombstone_bytes)
+        count = to_delete.count if all_need_room else max(rewritten, owner_count)
+        tombstone_bytes = to_delete.tombstone_bytes * count // to_delete.count
+        mean_bytes = file_bytes((to_delete.key_bytes + to_delete.stored_bytes) // to_delete.count)
+        return DeletionsNeedingRoom(
+            count=count,
+            written_bytes=rewritten * mean_bytes + tombstone_bytes + dependent_bytes,
+            freed_bytes=count * mean_bytes + dependent_bytes,
+            are_owners=owner_count > 0,
+        )
 
     async def _delete_in_portions(
         self, objects: Sequence[PendingDeletion], max_portion: int
@@ -198,7 +209,9 @@ class PurgeWithinQuota(ABC):
         Raises ClusterNotHealthy if the rest has no room, or if that is not known.
         """
         self._sent_count_after_portions = self._sent_count + len(objects)
-        patience = min(self.history_seconds or 0.0, _REMOVAL_PATIENCE_SECONDS)
+        # Before each compaction, terminating objects get at most as long as the history that it keeps, and no
+        # time if none is allowed. Only giving up on them takes the full patience.
+        removal_wait_seconds = min(self.history_seconds or 0.0, _REMOVAL_PATIENCE_SECONDS)
         # Without the right to compact, counting earlier revisions could only refuse a small purge.
         uncompacted_revisions = (
             0
@@ -207,10 +220,10 @@ class PurgeWithinQuota(ABC):
         )
         purging = PortionedPurge(
             objects,
-            self,
-            SystemClock(),
-            patience,
-            _REMOVAL_PATIENCE_SECONDS,
+            deleter=self,
+            clock=SystemClock(),
+            removal_wait_seconds=removal_wait_seconds,
+            give_up_after_seconds=_REMOVAL_PATIENCE_SECONDS,
             history=uncompacted_revisions,
             max_items_per_portion=max_portion,
         )
@@ -334,3 +347,8 @@ class PurgeWithinQuota(ABC):
             "NoRoom",
             f"etcd has no room. {self._why_room_is_needed}. {usage.shortage_text}. {advice}",
         )
+
+
+def _are_known_to_fit(sizes: Sequence[int], usage: QuotaUsage | None) -> bool:
+    """Return whether etcd was measured, and has room for writes of these sizes."""
+    return usage is not None and has_room(usage, sum(sizes), len(sizes))

@@ -1,25 +1,23 @@
 """Decides whether it is safe to delete an object, for `storage purge --disposable` and for `diagnose`. Pure.
 
-An object is *disposable* only if we know that its deletion sets nothing off:
+An object is disposable only if we know that its deletion sets nothing off:
 
 1. Its kind has a row in `DISPOSABLE_KINDS`, and that row says that it has served its purpose.
 2. It has no finalizer, except those that its row lists.
 3. Nothing would run it again.
 4. All that it owns is disposable too, since the garbage collector deletes that.
 
-`why_it_stays` checks the first three, and `why_its_dependents_keep_it` the fourth. Each returns an *objection*,
-or None. For Helm's revisions, `helm_releases` completes the first rule.
+`why_it_stays` checks the first three, and `why_its_dependents_keep_it` the fourth. Each returns an `Objection`
+to the deletion, or None. For Helm's revisions, `helm_releases` completes the first rule.
 
 What is not known keeps an object. A backup never gets a row: it has finished, and is still needed.
 
-The rules read an object's `DeletionMetadata`. Its `final_state` is the word with which it has finished, such as
-Failed, or
-"". `declared_by` is the tool that would create it again, such as Helm. `creator` is the field manager that has
-created it. An owner `is_custom` if it is a custom resource.
+The file has the tests for the first rule, then the table of kinds, and then the functions that apply the rules.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
@@ -116,17 +114,19 @@ def has_finished(deletion_metadata: DeletionMetadata) -> bool:
 # It returns None if the object has served its purpose, else the reason.
 
 
-def _always(_at: Location, _outline: DeletionMetadata, _find: FindOwner) -> ObjectionReason | None:
+def _never_needed(
+    _at: Location, _outline: DeletionMetadata, _find: FindOwner
+) -> ObjectionReason | None:
     return None
 
 
-def _when_finished(
+def _needed_until_finished(
     _at: Location, deletion_metadata: DeletionMetadata, _find: FindOwner
 ) -> ObjectionReason | None:
     return None if deletion_metadata.final_state else ObjectionReason.NOT_FINISHED
 
 
-def _when_archived(
+def _needed_until_archived(
     _at: Location, deletion_metadata: DeletionMetadata, _find: FindOwner
 ) -> ObjectionReason | None:
     labels = deletion_metadata.labels
@@ -140,7 +140,7 @@ def _when_archived(
     return None
 
 
-def _when_helm_has_superseded(
+def _needed_until_helm_supersedes(
     location: Location, deletion_metadata: DeletionMetadata, _find: FindOwner
 ) -> ObjectionReason | None:
     if not is_helm_revision(location) or deletion_metadata.labels.get("owner") != "helm":
@@ -152,7 +152,7 @@ def _when_helm_has_superseded(
     )
 
 
-def _when_renewed(
+def _needed_until_renewed(
     location: Location, deletion_metadata: DeletionMetadata, find: FindOwner
 ) -> ObjectionReason | None:
     """Let a CertificateRequest go if its Certificate has a later revision.
@@ -164,7 +164,7 @@ def _when_renewed(
     if owner and (owner.group, owner.kind) == CERTIFICATE:
         certificate = find(location.namespace, owner)
         if certificate is MissingOwner.GONE and len(deletion_metadata.owners) == 1:
-            return _when_finished(location, deletion_metadata, find)
+            return _needed_until_finished(location, deletion_metadata, find)
         # These revisions are cert-manager's count of issuances, not etcd's. 0 means that it is not known.
         if (
             isinstance(certificate, Ancestor)
@@ -174,7 +174,7 @@ def _when_renewed(
     return ObjectionReason.NOT_SUPERSEDED
 
 
-def _when_of_kyverno(
+def _needed_unless_kyvernos(
     _at: Location, deletion_metadata: DeletionMetadata, _find: FindOwner
 ) -> ObjectionReason | None:
     """Let only Kyverno's reports go. Other tools write these kinds too, and some cannot write them again."""
@@ -211,7 +211,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="",
         kinds="Event",
-        why_still_needed=_always,
+        why_still_needed=_never_needed,
         creation_starts_work=False,
         why="Kubernetes lets each expire after an hour.",
         source="kubernetes v1.37.3, pkg/registry/core/event/storage/storage.go",
@@ -219,7 +219,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="",
         kinds="Pod",
-        why_still_needed=_when_finished,
+        why_still_needed=_needed_until_finished,
         creation_starts_work=True,
         # Cilium collects the endpoints of finished Pods. Before Argo 3.5.2, a Pod owns its task result.
         disposable_dependents=(("cilium.io", "ciliumendpoints"), _TASK_RESULTS),
@@ -229,7 +229,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="batch",
         kinds="Job",
-        why_still_needed=_when_finished,
+        why_still_needed=_needed_until_finished,
         creation_starts_work=True,
         why="Kubernetes itself deletes a finished Job after its ttlSecondsAfterFinished.",
         source="kubernetes v1.37.3, pkg/controller/ttlafterfinished",
@@ -237,7 +237,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="argoproj.io",
         kinds="Workflow",
-        why_still_needed=_when_archived,
+        why_still_needed=_needed_until_archived,
         creation_starts_work=True,
         disposable_dependents=(
             _TASK_RESULTS,
@@ -250,7 +250,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="tekton.dev",
         kinds="PipelineRun TaskRun CustomRun",
-        why_still_needed=_when_finished,
+        why_still_needed=_needed_until_finished,
         creation_starts_work=True,
         harmless_finalizers=(
             "chains.tekton.dev",
@@ -267,7 +267,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="",
         kinds="Secret",
-        why_still_needed=_when_helm_has_superseded,
+        why_still_needed=_needed_until_helm_supersedes,
         creation_starts_work=False,
         why="Helm needs a superseded revision only for a rollback, once a later one is deployed.",
         source="helm v4.2.4, pkg/action/upgrade.go and rollback.go",
@@ -275,7 +275,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="cert-manager.io",
         kinds="CertificateRequest",
-        why_still_needed=_when_renewed,
+        why_still_needed=_needed_until_renewed,
         creation_starts_work=False,
         disposable_dependents=(("acme.cert-manager.io", "orders"),),
         why="cert-manager reads no request below its Certificate's status.revision, and a new Certificate "
@@ -285,7 +285,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="kyverno.io",
         kinds="AdmissionReport ClusterAdmissionReport BackgroundScanReport ClusterBackgroundScanReport",
-        why_still_needed=_always,
+        why_still_needed=_never_needed,
         creation_starts_work=False,
         is_recreated=True,
         why="They only feed the policy reports. Kyverno's chart deletes admission reports that pile up.",
@@ -294,7 +294,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="reports.kyverno.io",
         kinds="EphemeralReport ClusterEphemeralReport",
-        why_still_needed=_always,
+        why_still_needed=_never_needed,
         creation_starts_work=False,
         is_recreated=True,
         why="Kyverno merges each into a policy report, and deletes it.",
@@ -303,7 +303,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="wgpolicyk8s.io",
         kinds="PolicyReport ClusterPolicyReport",
-        why_still_needed=_when_of_kyverno,
+        why_still_needed=_needed_unless_kyvernos,
         creation_starts_work=False,
         is_recreated=True,
         why="Kyverno writes each result again at its next scan, or when it next admits that object.",
@@ -312,7 +312,7 @@ DISPOSABLE_KINDS: Final = (
     DisposableKinds(
         group="openreports.io",
         kinds="Report ClusterReport",
-        why_still_needed=_when_of_kyverno,
+        why_still_needed=_needed_unless_kyvernos,
         creation_starts_work=False,
         is_recreated=True,
         why="Kyverno can write its policy reports as these.",
@@ -324,7 +324,7 @@ DISPOSABLE_KINDS: Final = (
         kinds="VulnerabilityReport ClusterVulnerabilityReport SbomReport ClusterSbomReport "
         "ConfigAuditReport ClusterConfigAuditReport RbacAssessmentReport ClusterRbacAssessmentReport "
         "InfraAssessmentReport ClusterInfraAssessmentReport ExposedSecretReport",
-        why_still_needed=_always,
+        why_still_needed=_never_needed,
         creation_starts_work=False,
         is_recreated=True,
         why="Trivy's operator deletes reports itself to have them made anew.",
@@ -391,18 +391,22 @@ def why_it_stays(
         return None
     if deletion_metadata.declared_by:
         return Objection(ObjectionReason.DECLARED, deletion_metadata.declared_by)
-    return _by_owners(location, deletion_metadata, find) or _by_creator(deletion_metadata, creator)
+    return _why_an_owner_may_recreate(
+        location, deletion_metadata, find
+    ) or _why_its_creator_may_recreate(deletion_metadata, creator)
 
 
-def _by_owners(
+def _why_an_owner_may_recreate(
     location: Location, deletion_metadata: DeletionMetadata, find: FindOwner
 ) -> Objection | None:
     """Return an objection if an owner at any level cannot be read, or is a custom resource that may still act.
 
-    Every owner counts, because k3s marks none as a controller.
+    This is the first half of the third rule. Every owner counts, because k3s marks none as a controller.
     """
-    owners = list(deletion_metadata.owners)
-    for owner in owners:
+    seen = list(deletion_metadata.owners)
+    to_visit = deque(seen)
+    while to_visit:
+        owner = to_visit.popleft()
         if (owner.group, owner.kind) in SCHEDULING_CONTROLLERS:
             continue
         ancestor = find(location.namespace, owner)
@@ -414,15 +418,20 @@ def _by_owners(
         # finished.
         if owner.is_custom and not (_is_run(owner) and ancestor.has_finished):
             return Objection(ObjectionReason.CONTROLLED, owner.kind)
-        # The loop goes on through the owners' owners.
-        owners += (each for each in ancestor.owners if each not in owners)
+        for next_owner in ancestor.owners:
+            if next_owner not in seen:
+                seen.append(next_owner)
+                to_visit.append(next_owner)
     return None
 
 
-def _by_creator(deletion_metadata: DeletionMetadata, creator: str) -> Objection | None:
+def _why_its_creator_may_recreate(
+    deletion_metadata: DeletionMetadata, creator: str
+) -> Objection | None:
     """Return an objection if the object has no controller, unless `--creator` names its creator.
 
-    Only that client knows whether it would create the object again.
+    This is the second half of the third rule. Without a controller, some client has created the object, and
+    only that client knows whether it would create the object again.
     """
     for owner in deletion_metadata.owners:
         if owner.is_controller and (owner.kind in _CONTROLLERS or owner.is_custom):
@@ -439,20 +448,26 @@ def may_go_with_its_owner(
 ) -> bool:
     """Return whether it is safe that the garbage collector deletes this dependent.
 
-    It does so only once all owners are gone, so they are treated as gone here.
+    It does so only once all owners are gone, so they are treated as gone here. This serves the fourth rule,
+    and is only asked about objects that have an owner.
     """
     # Whether its release still needs it depends on other revisions.
     if is_helm_revision(location):
         return False
-    rows = (_BY_KIND.get((owner.group, owner.kind)) for owner in deletion_metadata.owners)
-    # It is a mere part of each of its owners, as a task result is of a Workflow.
-    if all(
-        row and (location.group, location.resource) in row.disposable_dependents for row in rows
-    ):
+    resource = (location.group, location.resource)
+    owner_rows = (_BY_KIND.get((owner.group, owner.kind)) for owner in deletion_metadata.owners)
+    # As a task result is a part of its Workflow.
+    is_part_of_each_owner = all(row and resource in row.disposable_dependents for row in owner_rows)
+    if is_part_of_each_owner:
         return not deletion_metadata.finalizers
-    return not why_it_stays(
-        location, deletion_metadata, lambda *_: MissingOwner.GONE, creator=creator, in_etcd=False
+    objection = why_it_stays(
+        location,
+        deletion_metadata,
+        find=lambda *_: MissingOwner.GONE,
+        creator=creator,
+        in_etcd=False,
     )
+    return objection is None
 
 
 def why_its_dependents_keep_it(
@@ -473,24 +488,25 @@ def why_its_dependents_keep_it(
 def who_may_create_it_again(location: Location, deletion_metadata: DeletionMetadata) -> str:
     """Return the tool or controller that may create a deleted object again, in words; else "".
 
-    It answers for objects of any kind, also those without a row.
+    This is none of the rules above: it only describes an object to the user. So it answers for any kind, also
+    those without a row, and looks only at the direct controller.
     """
     if is_helm_revision(location):
         return ""
     owner = deletion_metadata.controller
-    if deletion_metadata.declared_by or owner is None:
+    if deletion_metadata.declared_by:
         return deletion_metadata.declared_by
+    if owner is None:
+        return ""
     # An unknown custom controller may replace even a finished object. Any other replaces only an unfinished
     # one.
-    if (
+    is_unknown_controller = (
         owner.is_custom
         and not _is_run(owner)
         and (owner.group, owner.kind) not in SCHEDULING_CONTROLLERS
-    ):
-        return f"their {owner.kind}"
-    return (
-        f"their {owner.kind}" if owner.is_controller and not deletion_metadata.final_state else ""
     )
+    replaces_unfinished = owner.is_controller and not deletion_metadata.final_state
+    return f"their {owner.kind}" if is_unknown_controller or replaces_unfinished else ""
 
 
 def is_helm_revision(location: Location) -> bool:

@@ -1,9 +1,8 @@
-"""Reads the owners and the dependents of a purge's objects from etcd, and applies `disposable` to them.
+"""Reads the owners and dependents of a purge's objects from etcd, to tell whether deleting them is safe.
 
-The rules in `disposable` are pure. They need to know whether an object's owners may still act, and whether the
-garbage collector would delete anything that must stay. `storage purge --disposable` and `diagnose` ask here.
-
-An *objection* says why an object must stay. An object is *below* another if that owns it, at any depth.
+An owner may create a deleted object again, and the garbage collector deletes whatever the object owns. The
+rules for both are in `disposable`, which does no I/O, so this file gathers the facts for them. Dependents are
+found by a scan, because only the dependent names its owner. Owners are read on demand, by `_OwnerCache`.
 """
 
 from __future__ import annotations
@@ -32,18 +31,52 @@ _READS_AT_ONCE: Final = 16
 _shared_ancestor = lru_cache(maxsize=1024)(Ancestor)
 
 
+class _OwnerCache:
+    """Lets the rules, which cannot await, look up owners that may first have to be read from etcd."""
+
+    def __init__(self, custom_resources: CustomResources) -> None:
+        self._custom_resources = custom_resources
+        self._known: dict[str, Ancestor | MissingOwner] = {}
+        self.requested = set[tuple[str, OwnerReference]]()
+        """The owners that were asked for and are not read yet, each with its namespace."""
+
+    def add(self, location: Location, kind: str, deletion_metadata: DeletionMetadata) -> None:
+        """Remember an object that a scan has read anyway."""
+        key = _owner_key(location.namespace, location.group, kind, location.name)
+        self._known[key] = _ancestor(deletion_metadata)
+
+    def get_or_request(self, namespace: str, owner: OwnerReference) -> Ancestor | MissingOwner:
+        """Return a cached owner. Any other is unknown until the next `read_requested`."""
+        key = _owner_key(namespace, owner.group, owner.kind, owner.name)
+        if key not in self._known:
+            self.requested.add((namespace, owner))
+        return self._known.get(key, MissingOwner.UNKNOWN)
+
+    async def read_requested(self) -> None:
+        """Read all requested owners from etcd, several at a time."""
+        await self._custom_resources.learn_kinds(owner for _, owner in self.requested)
+        await asyncio.gather(*(self._read_until_done() for _ in range(_READS_AT_ONCE)))
+
+    async def _read_until_done(self) -> None:
+        while self.requested:
+            namespace, owner = self.requested.pop()
+            may_exist, metadata = await self._custom_resources.owner(namespace, owner)
+            missing = MissingOwner.UNKNOWN if may_exist else MissingOwner.GONE
+            key = _owner_key(namespace, owner.group, owner.kind, owner.name)
+            self._known[key] = _ancestor(metadata) if metadata else missing
+
+
 class OwnersAndDependents(Dependents):
     """The owners and dependents of the objects of one `kind`, in one `namespace` or in all ("").
 
-    Fill it in this order: pass the values in the ranges of `spans_of_possible_dependents` to `take`, call
-    `link_indirect_dependents`, and pass each object of the purged resource to `add_purged_object`. `creator` is
-    the client that `--creator` names, or "". Its coroutines raise EtcdError and KmsUnavailable.
+    `creator` is the client that `--creator` names, or "". The coroutines raise EtcdError and KmsUnavailable.
+    A scan can meet a dependent before its owner, so use the class in this order:
 
-    The inherited `take` decodes each value and calls `add`, which calls `_link` for an object with owners. The
-    base class keeps two indexes. `_by_name` has the direct dependents of the purged kind, by their owner's
-    namespace and name. `_by_uid` has dependents at any depth, by their owner's UID. `dependents_of` starts in
-    `_by_name` and descends through `_by_uid`, so nothing is below any object while `_by_name` is empty.
-    `_spellings` is the purged kind as given and in lower case: an ownerReference may have either.
+    1. Scan the `spans_of_possible_dependents`, and pass the values to the inherited `add_entries`. That decodes
+       each and calls `add`, which indexes those with owners through `_link`.
+    2. Call `link_indirect_dependents`, for those that came before their owners.
+    3. Pass each object of the purged resource to `add_purged_object`.
+    4. Ask `objections` and `objection_of_dependents` why an object must stay.
     """
 
     def __init__(
@@ -61,15 +94,13 @@ class OwnersAndDependents(Dependents):
         # A name prefix can leave the deployed revision among the other keys, so `add` feeds this too.
         self.helm_releases = HelmReleases()
         self._read = read
-        self._custom_resources = CustomResources(read, object_reader)
+        self._owners = _OwnerCache(CustomResources(read, object_reader))
         self._keys_that_must_stay = set[bytes]()
         # By namespace: how many objects of each resource could not be read.
         self._unreadable: defaultdict[str, Counter[Resource]] = defaultdict(Counter)
-        self._owners: dict[str, Ancestor | MissingOwner] = {}
-        self._unread_owners = set[tuple[str, OwnerReference]]()
         # The UIDs of the objects that one of the purged kind owns, at any depth.
-        self._uids_below = set[str]()
-        # Millions of objects can have owners of other kinds, and few of those are below one of ours.
+        self._dependent_uids = set[str]()
+        # Millions of objects can have owners of other kinds, and few of those depend on the purged kind.
         self._unlinked = PackedRows()
 
     async def spans_of_possible_dependents(self, own: Span) -> tuple[Span, ...]:
@@ -80,7 +111,7 @@ class OwnersAndDependents(Dependents):
         if not self._namespace:
             return self.spans_without(own)
         elsewhere: list[Span] = []
-        for folder in await self._folders():
+        for folder in await self._resource_prefixes():
             inside = folder + f"{self._namespace}/".encode("utf-8", "surrogateescape")
             elsewhere += [(folder, inside), (prefix_end(inside), prefix_end(folder))]
         slots = asyncio.Semaphore(_READS_AT_ONCE)
@@ -94,7 +125,7 @@ class OwnersAndDependents(Dependents):
         used = await asyncio.gather(*map(has_keys, candidates))
         return tuple(span for span, is_used in zip(candidates, used, strict=True) if is_used)
 
-    async def _folders(self) -> list[bytes]:
+    async def _resource_prefixes(self) -> list[bytes]:
         """Return the key prefix of every built-in and custom resource."""
         folders = self._keyspace.built_in_prefixes()
         prefix = self._keyspace.prefix(*DEFINITIONS)
@@ -117,22 +148,17 @@ class OwnersAndDependents(Dependents):
             location, deletion_metadata, creator=self.creator
         ):
             self._keys_that_must_stay.add(entry.key)
-        # `row.creation_starts_work` marks the kinds whose creation starts work: Pods, Jobs and workflow runs.
-        # Cache the last two as owners: there can be one for each Pod, and each lookup would be a
-        # request of its own.
+        # Jobs and workflow runs own Pods. There can be one for each Pod, so cache them now, or each would take
+        # a request of its own later.
         row = disposable.RULE_BY_RESOURCE.get(resource)
         if row and row.creation_starts_work and resource != PODS:
-            name = _owner_key(
-                location.namespace,
-                location.group,
-                disposable.KIND_BY_RESOURCE[resource],
-                location.name,
-            )
-            self._owners[name] = _ancestor(deletion_metadata)
+            self._owners.add(location, disposable.KIND_BY_RESOURCE[resource], deletion_metadata)
 
-    def _is_below(self, owners: tuple[OwnerReference, ...]) -> bool:
+    def _leads_to_purged_kind(self, owners: tuple[OwnerReference, ...]) -> bool:
         """Return whether any of these owners is of the purged kind, or is known to be a dependent of one."""
-        return any(each.kind in self._spellings or each.uid in self._uids_below for each in owners)
+        return any(
+            each.kind in self._spellings or each.uid in self._dependent_uids for each in owners
+        )
 
     def _link(
         self, location: Location, dependent: Dependent, owners: tuple[OwnerReference, ...]
@@ -141,27 +167,27 @@ class OwnersAndDependents(Dependents):
 
         Keep any other for `link_indirect_dependents`: its owner may come later.
         """
-        if self._is_below(owners):
-            self._uids_below.add(dependent.uid)
+        if self._leads_to_purged_kind(owners):
+            self._dependent_uids.add(dependent.uid)
             super()._link(location, dependent, owners)
         else:
             self._unlinked.extend([(*dependent, tuple(each.uid for each in owners))])
 
     def link_indirect_dependents(self) -> None:
-        """Find the dependents that were taken before their owners, and forget all unrelated objects.
+        """Index the dependents that were scanned before their owners, and forget all unrelated objects.
 
-        They go only into `_by_uid`. None has an owner of the purged kind, or `_link` would have indexed it at
-        once.
+        The base class indexes direct dependents by their owner's name, and all by their owner's UID. These are
+        indirect, or `_link` would have indexed them at once, so they need only the second index.
         """
         uids_before = 0
         linked = set[bytes]()
         # Each pass can find one more level of dependents.
-        while uids_before < len(self._uids_below):
-            uids_before = len(self._uids_below)
+        while uids_before < len(self._dependent_uids):
+            uids_before = len(self._dependent_uids)
             for key, revision, uid, size, owners in self._unlinked:
-                if key not in linked and not self._uids_below.isdisjoint(owners):
+                if key not in linked and not self._dependent_uids.isdisjoint(owners):
                     linked.add(key)
-                    self._uids_below.add(uid)
+                    self._dependent_uids.add(uid)
                     for owner in owners:
                         self._by_uid[owner].append(Dependent(key, revision, uid, size))
         self._unlinked = PackedRows()
@@ -171,7 +197,7 @@ class OwnersAndDependents(Dependents):
     ) -> None:
         """Record an object of the purged resource only if another one may own it. There can be millions."""
         self.helm_releases.add(location, deletion_metadata)
-        if deletion_metadata is None or self._is_below(deletion_metadata.owners):
+        if deletion_metadata is None or self._leads_to_purged_kind(deletion_metadata.owners):
             self.add(location, entry, deletion_metadata)
 
     async def objections(
@@ -184,13 +210,14 @@ class OwnersAndDependents(Dependents):
         """
         while True:
             results = [
-                disposable.why_it_stays(*each, self._find, creator=self.creator, in_etcd=in_etcd)
+                disposable.why_it_stays(
+                    *each, self._owners.get_or_request, creator=self.creator, in_etcd=in_etcd
+                )
                 for each in objects
             ]
-            if not self._unread_owners:
+            if not self._owners.requested:
                 return results
-            await self._custom_resources.learn_kinds(owner for _, owner in self._unread_owners)
-            await asyncio.gather(*(self._read_owners() for _ in range(_READS_AT_ONCE)))
+            await self._owners.read_requested()
 
     def objection_of_dependents(self, location: Location) -> Objection | None:
         """Return the objection to deleting an object because of its dependents. Call it after the scan."""
@@ -206,7 +233,7 @@ class OwnersAndDependents(Dependents):
 
     @property
     def may_have_dependents(self) -> bool:
-        """Whether any object has a dependent, or may have one."""
+        """Whether any object has a direct dependent, or an unreadable object may be one."""
         return bool(self._by_name or self._unreadable)
 
     def count_dependents(
@@ -222,21 +249,6 @@ class OwnersAndDependents(Dependents):
         for namespace in namespaces:
             unreadable.update(self._unreadable.get(namespace))
         return Counter(filter(None, map(self._keyspace.resource, keys))), unreadable
-
-    def _find(self, namespace: str, owner: OwnerReference) -> Ancestor | MissingOwner:
-        """Return a cached owner. An unread one is queued for `_read_owners`, and counts as unknown."""
-        name = _owner_key(namespace, owner.group, owner.kind, owner.name)
-        if name not in self._owners:
-            self._unread_owners.add((namespace, owner))
-        return self._owners.get(name, MissingOwner.UNKNOWN)
-
-    async def _read_owners(self) -> None:
-        while self._unread_owners:
-            namespace, owner = self._unread_owners.pop()
-            may_exist, outline = await self._custom_resources.owner(namespace, owner)
-            missing = MissingOwner.UNKNOWN if may_exist else MissingOwner.GONE
-            name = _owner_key(namespace, owner.group, owner.kind, owner.name)
-            self._owners[name] = _ancestor(outline) if outline else missing
 
 
 def _owner_key(namespace: str, group: str, kind: str, name: str) -> str:

@@ -1,13 +1,13 @@
 """Has the API server write one object again, unless there is evidence that the write would change it.
 
-`compression migrate` uses it for each object. The write is an empty patch, at which the API server stores a
-stale object in its new form. A dry run shows what admission changes, and what the conversion to the storage
-version and back loses. It cannot show what a schema removes while the object is read. Only the stored value
-shows that.
+`compression migrate` sends each object an empty patch, at which the API server stores it in its new form. But
+even an empty patch can change an object, so it is first sent as a dry run, and three dangers are checked:
 
-A `CrdVersions` is the resource's CRD. `storage_version` is the version in which objects are written to
-etcd, `stored` has those in which they may still be there, and `served_versions` those that the API offers.
-`converts_by_webhook` means that a webhook converts between them.
+1. Admission may change fields. `_check` compares the dry run's result with the object as it is served now.
+2. A custom object may lose fields to its CRD's schema, or to a conversion between versions.
+   `_check_no_field_is_lost` compares the result with what etcd holds.
+3. If the CRD does not serve its storage version, a dry run may not show such a loss. `_require_checkable`
+   then refuses the write.
 """
 
 from __future__ import annotations
@@ -80,46 +80,52 @@ class CheckedWrite:
     async def _check(self, version: str) -> Document:
         """Try the write as a dry run, and return its result. Raises WouldChange if the object would change."""
         definition = self.definition
-        if definition and version != definition.storage_version:
-            # The write goes through another version. Its effect can only be checked if no webhook converts it.
-            is_comparable = self.stored_document or definition.has_all_fields(
-                version, definition.storage_version
-            )
-            if definition.converts_by_webhook or not is_comparable:
-                raise _unchecked(definition.storage_version)
+        if definition:
+            self._require_checkable(definition, version)
         current = await self._get(version)
         written = await self._patch(version, dry_run=True)
         if definition:
-            await self._check_stored_versions(definition, version, written)
+            await self._check_no_field_is_lost(definition, version, written)
             # An object that is stored in an older version gets the defaults of this one with any update.
             current = definition.with_defaults(current, version)
         if changed := changed_fields(current, written):
             raise WouldChange(f"the write would change {format_field_paths(changed)}")
         return written
 
-    async def _check_stored_versions(
+    def _require_checkable(self, definition: CrdVersions, version: str) -> None:
+        """Raise WouldChange if a dry run in `version` cannot show what the storage version would hold."""
+        storage_version = definition.storage_version
+        if version == storage_version:
+            return
+        is_comparable = self.stored_document or definition.has_all_fields(version, storage_version)
+        if definition.converts_by_webhook or not is_comparable:
+            raise _unchecked(storage_version)
+
+    async def _check_no_field_is_lost(
         self, definition: CrdVersions, version: str, written: Document
     ) -> None:
-        """Raise WouldChange if the `written` object lacks a stored field.
+        """Raise WouldChange if `written`, the result of a dry run in `version`, lacks a stored field.
 
-        It compares with the stored value, or else with each version in which the object may be stored.
+        The API server removes unknown fields already when it reads an object, so only the value in etcd shows
+        every loss. If that cannot be read, the object is fetched in each version in which it may be stored.
         """
-        if self.stored_document:
-            origins = [version_of(self.stored_document)]
-        else:
-            origins = [
-                old for old in definition.stored_versions if old in definition.served_versions
-            ]
-            origins = [old for old in origins if old != version]
-        for origin in origins:
+        for old_version in self._versions_to_compare(definition, version):
             after = written
-            if definition.converts_by_webhook and origin != version:
+            if definition.converts_by_webhook and old_version != version:
                 # A webhook may rename fields, so only the same version can be compared.
-                if origin not in definition.served_versions:
-                    raise _unchecked(origin)
-                after = await self._patch(origin, dry_run=True)
-            if lost := lost_fields(self.stored_document or await self._get(origin), after):
+                if old_version not in definition.served_versions:
+                    raise _unchecked(old_version)
+                after = await self._patch(old_version, dry_run=True)
+            before = self.stored_document or await self._get(old_version)
+            if lost := lost_fields(before, after):
                 raise WouldChange(f"the write would lose {format_field_paths(lost)}")
+
+    def _versions_to_compare(self, definition: CrdVersions, version: str) -> list[str]:
+        """Return the version of the value in etcd, or else the other served ones in which it may be stored."""
+        if self.stored_document:
+            return [version_of(self.stored_document)]
+        served = definition.served_versions
+        return [old for old in definition.stored_versions if old in served and old != version]
 
     async def _get(self, version: str) -> Document:
         resource = replace(self.resource, version=version)

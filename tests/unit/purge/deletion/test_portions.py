@@ -308,7 +308,7 @@ def test_the_reserve_shrinks_only_if_freed_pages_are_used_and_rounds_do_not_grow
         10,
         uses_free_pages,
     )
-    purge._plan_round(reserve=3)
+    purge._plan_batch(reserve=3)
     assert purge._next_reserve(deleted) == percent
 
 
