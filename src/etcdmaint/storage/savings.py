@@ -1,7 +1,7 @@
 """Estimates what compression would save, and whether turning it on fits into the quota.
 
-`Estimator` compresses the values of a scan, and `forecast_file` predicts etcd's file from its counts. A *frame*
-is a compressed value, and a *bare* value is one that is stored as it is.
+`Estimator` compresses the values of a scan, and `forecast_file` predicts etcd's file from its counts. The names
+call a compressed value a frame, and an uncompressed one bare.
 
 Every value is framed once, which serves every `minSize`, since a value's frame does not depend on it. The
 result shows how well stored objects compress, which is a side channel for Secrets: they are left out
@@ -34,13 +34,13 @@ MIN_SIZES: Final = (256, 512, 1024, 2048, 4096, 8192, 16384)
 SECRETS: Final = "secrets"
 
 
-# Sizes are counted in steps of 256 bytes, rounded up.
-_SIZE_STEP = 255
+# To keep the histogram of sizes small, each size is counted as the largest of its bucket.
+_BUCKET_BYTES: Final = 256
 
 
 @dataclass(slots=True)
 class Saving:
-    """The bare values that one `minSize` would frame: their bytes as they are stored and as frames."""
+    """The number of `values` that one `minSize` would compress, and their bytes `bare` and `framed`."""
 
     values: int = 0
     bare: int = 0
@@ -97,7 +97,7 @@ class Estimator:
     ) -> None:
         def make(name: str, resource: tuple[str, str] | None) -> ResourceEstimate:
             secret = resource == ("", SECRETS) and not include_secrets
-            # INTERNAL has the API server's own records, which no policy can select.
+            # No policy can select the API server's internal records.
             if resource is None or resource in INTERNAL_RESOURCES or secret:
                 return ResourceEstimate(name, False, {})
             return ResourceEstimate(
@@ -140,7 +140,7 @@ class Estimator:
 
     @property
     def sizes(self) -> ValueSizes:
-        """The sizes of all live values."""
+        """The bytes that the live values take in the file: for each bucket, its pages divided by its values."""
         return ValueSizes.from_size_counts(
             (PagePacker.bytes_of(size, n) // n, n) for size, n in self._sizes.items()
         )
@@ -154,30 +154,37 @@ class Estimator:
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Compress and count these entries. Raises KmsUnavailable."""
         for entry in entries:
-            key, value, *_ = entry
-            row = self._table.row(key)
-            bare = len(value)
-            new_size = bare
-            if not row.included:
-                row.values += 1
-            elif (plaintext := self._plaintext(row, key, value)) is not None:
-                size = len(plaintext)
-                # Encryption adds the same to either.
-                framed = bare - size + self._frame_size(plaintext)
-                for min_size, saving in row.savings.items():
-                    if size >= min_size:
-                        saving.values += 1
-                        saving.bare += bare
-                        saving.framed += framed
-                if size >= self._min_size:
-                    new_size = framed
-                    self.written.add(len(key) + framed)
-                    self.rewritten += 1
-                    if self._on_frame:
-                        self._on_frame(entry, framed)
-            self.live.add(len(key) + bare)
-            self._sizes[(len(key) + bare) | _SIZE_STEP] += 1
-            self.pages_after_compression.add(len(key) + new_size)
+            size_after = len(entry.key) + self._count_saving(entry)
+            size_now = len(entry.key) + len(entry.value)
+            self.live.add(size_now)
+            self._sizes[_largest_of_bucket(size_now)] += 1
+            self.pages_after_compression.add(size_after)
+
+    def _count_saving(self, entry: KeyValue) -> int:
+        """Count what each `minSize` saves on a value. Return its stored size under the planned `min_size`."""
+        row = self._table.row(entry.key)
+        stored_bytes = len(entry.value)
+        if not row.included:
+            row.values += 1
+            return stored_bytes
+        plaintext = self._plaintext(row, entry.key, entry.value)
+        if plaintext is None:
+            return stored_bytes
+        # Encryption adds as much to a compressed value as to an uncompressed one.
+        encryption_bytes = stored_bytes - len(plaintext)
+        compressed_bytes = encryption_bytes + self._frame_size(plaintext)
+        for min_size, saving in row.savings.items():
+            if len(plaintext) >= min_size:
+                saving.values += 1
+                saving.bare += stored_bytes
+                saving.framed += compressed_bytes
+        if len(plaintext) < self._min_size:
+            return stored_bytes
+        self.written.add(len(entry.key) + compressed_bytes)
+        self.rewritten += 1
+        if self._on_frame:
+            self._on_frame(entry, compressed_bytes)
+        return compressed_bytes
 
     def _plaintext(self, row: ResourceEstimate, key: bytes, value: bytes) -> bytes | None:
         """Count a value in its row. Return its plaintext if it could be framed, else None."""
@@ -196,6 +203,10 @@ class Estimator:
         elif size >= self._min_sizes[0]:
             return plaintext
         return None
+
+
+def _largest_of_bucket(size: int) -> int:
+    return (size // _BUCKET_BYTES + 1) * _BUCKET_BYTES - 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,7 +240,10 @@ class FileForecast:
     then: int
     batches: int | None
     effort: str = field(default="", metadata={"shown": False})
-    """The batches in words, where the order of the file is known."""
+    """The batches in words, or "". `forecast_file` knows only totals, and leaves this empty.
+
+    The estimate command replaces it, together with `batches`, where it knows the order of values in the file.
+    """
 
     @property
     def fits(self) -> bool | None:

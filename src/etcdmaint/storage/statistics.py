@@ -1,7 +1,8 @@
-"""Counts what is stored, by resource and form, and remembers the damaged, largest and busiest values.
+"""Counts etcd's values by resource, and remembers the damaged, the largest and the most often written ones.
 
-A value's *form* is what it contains, and how it is encrypted. A *frame* is a compressed value. Entries may come
-in any order. Memory grows with the resources and not with the values, whatever those contain.
+Within a resource, values are counted by their `StorageForm`: what they contain (such as protobuf, JSON, or a
+compressed value, which is called a frame), and how they are encrypted. Entries may come in any order.
+A store can have millions of values, so memory grows only with the number of resources.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from etcdmaint.storage.object_reader import Examiner, ObjectReader
 # More than any cluster has; hostile values could make up any number.
 _MOST_FORMS: Final = 200
 _NO_OBJECT: Final = frozenset({ValueContent.OPAQUE, ValueContent.EMPTY})
-# Neither a frame of any release nor damage.
+# The contents that are neither compressed, in this release's format or a newer one, nor possibly damaged.
 _ORDINARY: Final = (
     frozenset(ValueContent) - FRAMED_CONTENTS - DAMAGED_CONTENTS - _NO_OBJECT - {ValueContent.NEWER}
 )
@@ -161,19 +162,17 @@ class StorageStatistics:
         return sum((row.total for row in self.rows.values()), ValueCount())
 
     def add(self, entries: Iterable[KeyValue], times: int = 1) -> None:
-        """Count these entries. In forms, key bytes and writes, each counts so many `times`.
+        """Count these entries. Raises KmsUnavailable; what came before is then counted.
 
-        Raises KmsUnavailable; what came before is then counted.
+        An entry of a sample stands for many values, and `times` says for how many. It scales a row's `forms`,
+        `key_bytes` and `writes`. Findings about single values, such as damage, are counted once.
         """
         records = []
         row_of = self._table.row
-        top = self._top
         for key, value, version, _, mod_revision, lease in entries:
             row = row_of(key)
             size = len(value)
-            # Here `stale` says only that the encryption is outdated. `rule.stale` says the same of the
-            # compression.
-            form, plaintext, stale = row.examine(value, key)
+            form, plaintext, encryption_is_stale = row.examine(value, key)
             # A frame begins with a zero byte, but so may any value of another application.
             if not row.is_kubernetes_resource and only_looks_framed(self._keyspace, key, value):
                 form = StorageForm(ValueContent.OPAQUE)
@@ -185,41 +184,44 @@ class StorageStatistics:
             count.bytes += size * times
             row.key_bytes += len(key) * times
             row.writes += version * times
-            content = form[0]
-            # An ordinary value needs nothing further, unless a compression rule applies, it is stale or near
-            # the size limit, or the top values are wanted.
-            if (
-                content in _ORDINARY
-                and row.rule is None
-                and not (stale or top or size > NEAR_LIMIT_BYTES)
-            ):
+
+            # Most values need no more than the counts above, and skipping the rest keeps a scan fast.
+            is_ordinary = form.content in _ORDINARY and size <= NEAR_LIMIT_BYTES
+            may_be_stale = row.rule is not None or encryption_is_stale
+            if is_ordinary and not may_be_stale and not self._top:
                 continue
-            if content in FRAMED_CONTENTS and plaintext is not None:
+            is_compressed = form.content in FRAMED_CONTENTS
+            if is_compressed and plaintext is not None:
                 self.bytes_saved += len(plaintext) - size
                 row.bytes_saved += len(plaintext) - size
-            if row.rule is not None or stale:
+            if may_be_stale:
                 if plaintext is None:
                     row.undecided += 1
-                elif stale or (row.rule and row.rule.stale(content in FRAMED_CONTENTS, plaintext)):
+                elif encryption_is_stale or (row.rule and row.rule.stale(is_compressed, plaintext)):
                     row.stale += ValueCount(1, size)
-            damaged = content in DAMAGED_CONTENTS or (
-                row.is_kubernetes_resource and content in _NO_OBJECT
-            )
-            is_newer = content is ValueContent.NEWER
             full_size = uncompressed_size(value, plaintext)
-            if self._top or damaged or is_newer or full_size > NEAR_LIMIT_BYTES:
-                record = KeyRecord(key, size, version, mod_revision, lease, form, full_size)
+            record = KeyRecord(key, size, version, mod_revision, lease, form, full_size)
+            self._remember_if_faulty(row, record)
+            if self._top:
                 records.append(record)
-                if damaged and len(self.damaged) < self._keep:
-                    self.damaged.append(record)
-                if is_newer and len(self.newer) < self._keep:
-                    self.newer.append(record)
-                if full_size > NEAR_LIMIT_BYTES:
-                    row.near_limit += 1
-                    if len(self.near_limit) < self._keep:
-                        self.near_limit.append(record)
         if self._top:
-            largest = [*self.largest, *records]
-            busiest = [*self.most_written, *records]
-            self.largest = heapq.nlargest(self._top, largest, key=lambda each: each.size)
-            self.most_written = heapq.nlargest(self._top, busiest, key=lambda each: each.version)
+            self._update_top(records)
+
+    def _remember_if_faulty(self, row: ResourceStatistics, record: KeyRecord) -> None:
+        """Add a value to `damaged`, `newer` and `near_limit`, where it belongs and the list has room."""
+        content = record.form.content
+        lacks_its_object = row.is_kubernetes_resource and content in _NO_OBJECT
+        if (content in DAMAGED_CONTENTS or lacks_its_object) and len(self.damaged) < self._keep:
+            self.damaged.append(record)
+        if content is ValueContent.NEWER and len(self.newer) < self._keep:
+            self.newer.append(record)
+        if record.uncompressed_size > NEAR_LIMIT_BYTES:
+            row.near_limit += 1
+            if len(self.near_limit) < self._keep:
+                self.near_limit.append(record)
+
+    def _update_top(self, records: list[KeyRecord]) -> None:
+        largest = [*self.largest, *records]
+        busiest = [*self.most_written, *records]
+        self.largest = heapq.nlargest(self._top, largest, key=lambda each: each.size)
+        self.most_written = heapq.nlargest(self._top, busiest, key=lambda each: each.version)

@@ -1,10 +1,8 @@
-"""Counts the values that an API server cannot read, or may soon be unable to write.
+"""Finds the values in etcd that an API server cannot read, or may soon be unable to write.
 
-It judges a value by `examine`, as a scan does. Only keys and sizes are kept, in bounded memory.
-
-`examine` returns a value's `StorageForm`: its `content`, such as protobuf, a *frame* (a compressed
-value) or unknown bytes (OPAQUE), and the `provider` that has encrypted it, or "". `stale` says that it is not
-encrypted as the configuration would do it now.
+One damaged or undecryptable value can fail every list of its resource, and an object that outgrows a size limit
+can no longer be updated. `ValueFaults` counts such values by fault and resource, and keeps the keys of the
+largest few, in bounded memory.
 """
 
 from __future__ import annotations
@@ -25,7 +23,7 @@ from etcdmaint.errors import EncryptionKeyMissing
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import NEAR_LIMIT_BYTES, uncompressed_size
 
-REQUEST_LIMIT_BYTES: Final = 3 << 19
+REQUEST_LIMIT_BYTES: Final = 1536 * 1024
 """Bytes: the default of etcd's --max-request-bytes."""
 DATA_LIMIT_BYTES: Final = 1 << 20
 """Bytes of data that Kubernetes allows in a Secret or a ConfigMap."""
@@ -95,46 +93,47 @@ def fault_of(form: StorageForm, *, is_object: bool, with_keys: bool) -> ValueFau
 
 
 class ValueFaults:
-    """Examines values, and collects the faulty ones in `groups`.
-
-    `no_objects` counts the values under an object's key that are no object. `framed` has the resources with a
-    compressed value, and whether such a value is also encrypted.
-    """
+    """Examines values, and collects the faulty ones in `groups`."""
 
     def __init__(self, object_reader: ObjectReader) -> None:
         self.groups: dict[FaultGroup, FaultyValues] = {}
-        self.no_objects = 0
         self.framed: dict[str, bool] = {}
+        """Our cluster's resources with a compressed value, and whether such a value is also encrypted."""
+        self._non_object_count = 0
         self._object_reader = object_reader
 
     def add(self, key: bytes, value: bytes) -> None:
         """Examine one value, if it has the key of a Kubernetes object. Raises KmsUnavailable."""
+        # Several clusters can share an etcd. Another cluster's reader lacks our encryption keys.
         reader = self._object_reader.for_cluster_of(key)
         is_our_cluster = reader is self._object_reader
-        # `kind` is the key's API group and resource.
-        kind = reader.keyspace.resource(key)
-        if kind is None:
+        group_resource = reader.keyspace.resource(key)
+        if group_resource is None:
             return
-        form, plaintext, stale = reader.examiner_for(*kind)(value, key)
+        resource = resource_display_name(*group_resource)
+        decode = reader.examiner_for(*group_resource)
+        form, plaintext, encryption_is_stale = decode(value, key)
+
         size = uncompressed_size(value, plaintext)
-        if size > LARGE_VALUE_BYTES and (too_large := _fault_of_size(size, kind)):
-            self._count(FaultGroup(too_large, resource_display_name(*kind)), key, size)
-        if form.content in FRAMED_CONTENTS and is_our_cluster and len(self.framed) < _MAX_GROUPS:
-            self.framed[resource_display_name(*kind)] = bool(form.provider) or self.framed.get(
-                resource_display_name(*kind), False
-            )
-        # Each KMS v1 value takes a call to the plugin, which only a scan makes.
+        if size > LARGE_VALUE_BYTES and (size_fault := _fault_of_size(size, group_resource)):
+            self._count(FaultGroup(size_fault, resource), key, size)
+        if form.content in FRAMED_CONTENTS and is_our_cluster:
+            self._note_compressed(resource, is_encrypted=bool(form.provider))
+
+        # Decrypting a KMS v1 value takes a call to the plugin, which only a scan makes. So no key was tried.
         with_keys = reader.has_encryption_keys and form.provider != "kms:v1"
         fault = fault_of(form, is_object=True, with_keys=with_keys)
-        # A plain value where the configuration would encrypt: test whether its providers can read it.
-        if stale and not (fault or form.provider):
-            try:
-                reader.decrypt(value, key)
-            except EncryptionKeyMissing:
-                fault = ValueFault.NO_IDENTITY
+        should_be_encrypted = encryption_is_stale and not form.provider
+        if not fault and should_be_encrypted and not _reads_unencrypted(reader, key, value):
+            fault = ValueFault.NO_IDENTITY
+        if fault is ValueFault.DAMAGED and form.content in _NO_OBJECT:
+            self._non_object_count += 1
         if fault:
-            self.no_objects += fault is ValueFault.DAMAGED and form.content in _NO_OBJECT
-            self._count(FaultGroup(fault, resource_display_name(*kind), form), key, size)
+            self._count(FaultGroup(fault, resource, form), key, size)
+
+    def _note_compressed(self, resource: str, *, is_encrypted: bool) -> None:
+        if len(self.framed) < _MAX_GROUPS:
+            self.framed[resource] = is_encrypted or self.framed.get(resource, False)
 
     def _count(self, group: FaultGroup, key: bytes, size: int) -> None:
         if group not in self.groups:
@@ -146,18 +145,28 @@ class ValueFaults:
         push = heapq.heappush if len(faulty.largest) < _NAMED_KEYS else heapq.heappushpop
         push(faulty.largest, (size, key))
 
-    def among(self, objects: int) -> dict[FaultGroup, FaultyValues]:
-        """Return the faults, given the number of values that were under the keys of objects.
+    def reportable_groups(self, *, object_keys: int) -> dict[FaultGroup, FaultyValues]:
+        """Return the faults, given how many keys were seen that are named like those of Kubernetes objects.
 
-        If none of them is an object, then another application uses these keys, as service registries do.
+        If not one of them holds an object, nothing is damaged: another application uses the same prefix, as
+        service registries do with /registry. Then no faults are returned.
         """
-        return self.groups if self.no_objects < objects else {}
+        return self.groups if self._non_object_count < object_keys else {}
 
 
-def _fault_of_size(size: int, kind: tuple[str, str]) -> ValueFault | None:
+def _reads_unencrypted(reader: ObjectReader, key: bytes, value: bytes) -> bool:
+    """Whether the configured providers accept this unencrypted value, as only `identity` does."""
+    try:
+        reader.decrypt(value, key)
+    except EncryptionKeyMissing:
+        return False
+    return True
+
+
+def _fault_of_size(size: int, group_resource: tuple[str, str]) -> ValueFault | None:
     if size > REQUEST_LIMIT_BYTES:
         return ValueFault.PAST_REQUEST_LIMIT
     # A Secret or ConfigMap meets its limit on data first, unless it is within a tenth of etcd's limit already.
-    if kind in _WITH_DATA_LIMIT and 10 * size < 9 * REQUEST_LIMIT_BYTES:
+    if group_resource in _WITH_DATA_LIMIT and 10 * size < 9 * REQUEST_LIMIT_BYTES:
         return ValueFault.NEAR_DATA_LIMIT
     return ValueFault.NEAR_REQUEST_LIMIT if size > NEAR_LIMIT_BYTES else None

@@ -138,7 +138,7 @@ class PortionedPurge(PortionWriter[PendingDeletion]):
     async def _compact(self) -> None:
         await self.deleter.compact()
         self._has_compacted = True
-        await self._begin_round()
+        await self._restart_after_compaction()
 
     async def _measure(self) -> QuotaUsage:
         """Measure etcd, and forget the oldest terminating objects that have been removed."""

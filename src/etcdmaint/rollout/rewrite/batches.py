@@ -74,7 +74,7 @@ class BatchedRewrite(PortionWriter[PendingValue]):
 
     The inherited `_write_in_portions` asks `_fitting`, which goes by `_room`, for the size of each portion, and
     passes that to `_send`. If no value fits, it calls `_make_room`. `_refresh` stores the result of `_measure`
-    in `_usage`, and `_begin_round` also resets the batch's counts.
+    in `_usage`, and `_restart_after_compaction` also resets the batch's counts.
     """
 
     worklist: Worklist
@@ -196,7 +196,7 @@ class BatchedRewrite(PortionWriter[PendingValue]):
             await self.worklist.read_other_keys(self.room_maker.feed)
         await self._compact()
         self._reset_batch()
-        await self._begin_round()
+        await self._restart_after_compaction()
         if self._defragmenting_helps and is_worth_defragmenting(
             self.worklist, self._usage, self._done, last_batch
         ):

@@ -1,9 +1,13 @@
-"""Bounds what a compaction copies after a purge or a rewrite: the values that share pages with removed ones.
+"""Bounds the bytes that a compaction copies after objects were deleted or rewritten in bulk.
 
-A compaction copies each page from which it removes a revision, with the *neighbors* on that page. etcd's file
-is sorted by revision, and a purge or a rewrite takes its objects in that order. So only the values in the
-*gaps* between those objects are copied, and a few at both ends. The bound says how many objects one *batch*,
-the work between two compactions, may take.
+bbolt is copy-on-write: to remove an old revision from a page, it copies the other values on that page. Near the
+quota, those copies can raise NOSPACE. So callers ask how much a run of objects would copy, and compact in time.
+
+etcd's file is sorted by revision, and callers take their objects in that order. With O for an object that is
+removed, and v for a value that stays, the file looks like this, and only the v's near an O are copied:
+
+    v v | O | v v v v v v v v | O | O | v
+    gap 0     gap 1               2   gap 3
 """
 
 from __future__ import annotations
@@ -11,6 +15,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain, groupby, islice, repeat
 from typing import NamedTuple
@@ -24,27 +29,38 @@ from etcdmaint.storage.usage import entry_file_bytes
 class _Gap(NamedTuple):
     """The values that stay between two deleted objects. All fields are in bytes."""
 
-    object: int
+    object_bytes: int
     """The size of the deleted object that follows the gap."""
     copied_before: int
     """The sum of `copied` over all earlier gaps."""
     copied: int
     """The most that is copied of this gap."""
-    earlier: int
+    earlier_neighbors: int
     """The most of the earlier gaps' values that can become neighbors, once the objects between are removed."""
     last_page: int
-    """The size of the last few values that stay before the object."""
+    """The size of the last few values that stay before the object, which may share its page."""
+
+
+@dataclass(slots=True)
+class _Stretch:
+    """The values of one gap, and the revision after it, which has `object_count` objects to delete."""
+
+    object_count: int
+    gap_bytes: int = 0
+    largest_bytes: int = 0
+    last_sizes: deque[int] = field(default_factory=lambda: deque(maxlen=NEIGHBORS_PER_VALUE))
+    transaction: list[int] = field(default_factory=list)
+    """The sizes of all values of that revision, the smallest first."""
 
 
 class Neighbors:
     """The values around the objects that are deleted, whose `revisions` are sorted.
 
     A page has at least two values, and one that is left alone is merged with the next page. So a removal copies
-    up to NEIGHBORS (3) values. `max_copied_for_one_revision(n)` is their bytes if each has at most n, and at
-    least a page.
+    up to NEIGHBORS_PER_VALUE (3) values, and at least one page.
 
-    Gap n holds the other values that were written between object n - 1 and object n. `slack` is the bytes
-    that are added to each gap with any value.
+    A page is copied whole even if little stays on it. To allow for that, `slack` bytes are added to each gap
+    that has any value.
     """
 
     def __init__(self, revisions: Iterable[int], slack: int = 0) -> None:
@@ -61,14 +77,15 @@ class Neighbors:
     def copied(self, first: int, end: int) -> int:
         """Return the most bytes that are copied for the objects with the numbers `first` to `end` - 1."""
         gaps = self._gaps
-        # The pages at both ends also hold objects of other portions, and the gaps between those.
+        # The pages at both ends also hold objects outside this run, and the gaps between those. So widen the
+        # run by as many objects as one removal can copy.
         low = max(0, first - NEIGHBORS_PER_VALUE)
         high = min(len(gaps) - 1, end + NEIGHBORS_PER_VALUE)
         # The sum of `copied` over the gaps `low` to `high`.
         in_gaps = gaps[high].copied_before + gaps[high].copied - gaps[low].copied_before
         # Once the earlier objects are removed, any value before them can be a neighbor.
-        before = max(sum(gap.object for gap in gaps[low:first]), gaps[low].earlier)
-        after = sum(gap.object for gap in gaps[end:high])
+        before = max(sum(gap.object_bytes for gap in gaps[low:first]), gaps[low].earlier_neighbors)
+        after = sum(gap.object_bytes for gap in gaps[end:high])
         # At each of the two ends, allow for one more page, and for the rest of a transaction.
         return (
             in_gaps
@@ -79,7 +96,7 @@ class Neighbors:
 
     def object_sizes(self) -> Iterator[int]:
         """Yield what each object takes in the file, and then 0."""
-        return (gap.object for gap in self._gaps)
+        return (gap.object_bytes for gap in self._gaps)
 
     def last_pages(self) -> Iterator[int]:
         """Yield for each object the bytes of the last page that stays before it, and then for the end."""
@@ -90,50 +107,66 @@ class Neighbors:
         return PackedList(self._measure_gaps(), _Gap._make)
 
     def _measure_gaps(self) -> Iterator[_Gap]:
-        """Walk the store's values and the objects' revisions together, and yield the gap before each object.
-
-        A last gap follows the last object.
-        """
-        values = self._values.drain()  # Each is (revision, bytes).
-        value = next(values, None)
+        """Yield the gap before each object, and one more after the last object."""
         copied_before = 0
         earlier_bytes = 0
         largest_earlier = 0
         last_staying = deque[int](maxlen=NEIGHBORS_PER_VALUE)
-        for revision, objects in groupby(chain(self._revisions, [math.inf])):
-            same_revision = list[int]()
-            gap_bytes = 0
-            largest = 0
-            while value and value[0] <= revision:
-                if value[0] == revision:
-                    same_revision.append(value[1])
-                else:
-                    gap_bytes = gap_bytes + value[1]
-                    largest = max(largest, value[1])
-                    last_staying.append(value[1])
-                value = next(values, None)
-            # Values are sorted by revision and then by size, so the smallest of a transaction come first.
-            self._max_transaction_bytes = max(self._max_transaction_bytes, sum(same_revision[1:]))
-            # The largest of a transaction may be those that stay, each between deleted ones.
-            object_count = sum(1 for _ in objects)
-            staying = same_revision[object_count:]
-            last_staying.extend(staying)
-            # Only the values at a gap's two ends share a page with a deleted object. For example, of a gap of
-            # 100 values of 8 KiB, 2 * 3 are copied, which is 48 KiB.
-            copied = min(gap_bytes, 2 * max_copied_for_one_revision(largest)) + sum(staying)
-            copied += self._slack * (bool(gap_bytes) + min(object_count, len(staying)))
-            gap_bytes = gap_bytes + sum(staying)
-            largest = max([largest, *staying])
-            for object_bytes in islice(chain(same_revision, repeat(0)), object_count):
+        for stretch in self._stretches():
+            # The keys of a transaction cannot be told apart here. To be safe, its smallest values are taken
+            # for the objects, and its largest for those that stay, each between deleted ones.
+            staying = stretch.transaction[stretch.object_count :]
+            self._max_transaction_bytes = max(
+                self._max_transaction_bytes, sum(stretch.transaction[1:])
+            )
+            last_staying.extend([*stretch.last_sizes, *staying])
+            copied = self._copied_of_gap(stretch, staying)
+            gap_bytes = stretch.gap_bytes + sum(staying)
+            largest = max([stretch.largest_bytes, *staying])
+            # An object whose value was not seen has the size 0.
+            for object_bytes in islice(chain(stretch.transaction, repeat(0)), stretch.object_count):
                 yield _Gap(
-                    object_bytes,
-                    copied_before,
-                    copied,
-                    min(earlier_bytes, NEIGHBORS_PER_VALUE * largest_earlier),
-                    sum(last_staying),
+                    object_bytes=object_bytes,
+                    copied_before=copied_before,
+                    copied=copied,
+                    earlier_neighbors=min(earlier_bytes, NEIGHBORS_PER_VALUE * largest_earlier),
+                    last_page=sum(last_staying),
                 )
-                copied_before = copied_before + copied
-                earlier_bytes = earlier_bytes + gap_bytes
+                copied_before += copied
+                earlier_bytes += gap_bytes
                 largest_earlier = max(largest_earlier, largest)
                 # Further objects of the same revision have no gap before them.
-                copied = gap_bytes = 0
+                copied = 0
+                gap_bytes = 0
+
+    def _copied_of_gap(self, stretch: _Stretch, staying: list[int]) -> int:
+        """Return the most bytes that are copied of a gap, and of what is `staying` of the next transaction.
+
+        Only the values at a gap's two ends share a page with a deleted object. For example, of a gap of
+        100 values of 8 KiB, 2 * 3 are copied, which is 48 KiB.
+        """
+        at_ends = min(stretch.gap_bytes, 2 * max_copied_for_one_revision(stretch.largest_bytes))
+        gaps_with_values = min(stretch.object_count, len(staying))
+        if stretch.gap_bytes:
+            gaps_with_values += 1
+        return at_ends + sum(staying) + self._slack * gaps_with_values
+
+    def _stretches(self) -> Iterator[_Stretch]:
+        """Cut the store's values after each revision that has objects to delete."""
+        values = self._values.drain()
+        value = next(values, None)
+        # An imaginary object after all revisions closes the last gap.
+        for object_revision, objects in groupby(chain(self._revisions, [math.inf])):
+            stretch = _Stretch(object_count=sum(1 for _ in objects))
+            while value:
+                revision, size = value
+                if revision > object_revision:
+                    break
+                if revision == object_revision:
+                    stretch.transaction.append(size)
+                else:
+                    stretch.gap_bytes += size
+                    stretch.largest_bytes = max(stretch.largest_bytes, size)
+                    stretch.last_sizes.append(size)
+                value = next(values, None)
+            yield stretch

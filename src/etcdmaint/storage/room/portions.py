@@ -1,8 +1,8 @@
 """Writes many items without filling etcd: the loop that a migration, a rewrite and a purge share.
 
-A *portion* is what is written between two measurements of etcd. A *batch* (in the names here: a round) is the
-portions between two compactions. Each subclass says how it measures, writes and makes room; health/room/fit.py
-says what fits.
+Every write or deletion adds a revision, whose space is freed only by a compaction. Writing all items at once
+could therefore raise NOSPACE. So the loop measures etcd, writes a portion that fits, and measures again. When
+nothing fits any more, it makes room by a compaction. The portions between two compactions are called a batch.
 """
 
 from __future__ import annotations
@@ -24,16 +24,18 @@ COMMIT_SECONDS: Final = 0.2
 class PortionWriter(ABC, Generic[Item]):
     """Writes items in portions that fit into the quota, and makes room when none does.
 
-    `history` is the number of revisions that were not compacted when the work began. Any compactor may compact
-    them, so the pages that it would copy need room until the first batch ends. `_written` counts the items of
-    this batch, and `_grown` the bytes in use that they have added.
+    A subclass implements the abstract methods, and calls `_write_in_portions`. Its `_make_room` calls
+    `_restart_after_compaction` once it has compacted. Its `_room` can use `_usage`, `_written` and `_grown`.
     """
 
     max_items_per_portion = 500
 
     def __init__(self, history: int = 0) -> None:
+        # The revisions that were uncompacted when the work began. Another client may compact them at any time,
+        # which copies pages, so room is kept for those copies until the first batch ends.
         self._history = history
         self._usage = QuotaUsage()
+        # The items of this batch so far, and the bytes by which dbSizeInUse has grown during it.
         self._written = 0
         self._grown = 0
         self._is_measured = False
@@ -63,10 +65,13 @@ class PortionWriter(ABC, Generic[Item]):
 
     @abstractmethod
     def _room(self, size: int, items: int) -> float:
-        """Return the bytes that can be written, if so many more items of `size` bytes follow."""
+        """Return the most bytes that a portion may have, if it consists of so many `items` of `size` bytes.
+
+        The answer depends on the portion, because room must remain for the compaction that follows it.
+        """
 
     def _has_room_for(self, items: Sequence[Item]) -> bool:
-        """Whether all of these can be written without a compaction."""
+        """Whether all of these can be written without a compaction. For subclasses that plan ahead."""
         return has_room(self._usage, sum(map(self._size_of, items)), len(items))
 
     async def _refresh(self) -> None:
@@ -78,9 +83,11 @@ class PortionWriter(ABC, Generic[Item]):
         self._usage = usage
         self._is_measured = True
 
-    async def _begin_round(self) -> None:
+    async def _restart_after_compaction(self) -> None:
         """Begin a new batch after a compaction: reset the counts, and measure again."""
-        self._history = self._written = self._grown = 0
+        self._history = 0
+        self._written = 0
+        self._grown = 0
         await self._refresh()
 
     async def _write_in_portions(self, items: Sequence[Item]) -> bool:
@@ -110,4 +117,5 @@ class PortionWriter(ABC, Generic[Item]):
 
         Half of the room is left to other clients until the next measurement. A single item may take all of it.
         """
-        return size <= self._room(size, items) / min(items, 2)
+        room_bytes = self._room(size, items)
+        return size <= (room_bytes if items == 1 else room_bytes / 2)

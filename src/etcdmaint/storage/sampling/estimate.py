@@ -1,6 +1,8 @@
-"""Estimates what fills etcd, in a second instead of minutes: each resource, with its namespace and writer.
+"""Estimates how much of etcd one resource fills, and which namespace and writer have most of that.
 
-It serves callers that cannot wait for a scan. The numbers of keys are exact, and the sizes are estimates.
+A scan takes minutes, and this takes about a second. The sampler has divided the resource's keys into adjacent
+ranges, its `parts`. In each it has counted all keys and read a few values. A value read from a part with 600
+keys and 12 reads stands for 50 values: that is its weight. So numbers of keys are exact, and sizes estimated.
 """
 
 from __future__ import annotations
@@ -54,28 +56,29 @@ class ResourceSample:
         `with_exact_namespace_count`. Raises KmsUnavailable.
         """
         count = sum(part.count for part in parts)
-        cumulative = 0.0
-        read = list[KeyValue]()
-        # One operator may write in many namespaces, and many in one.
-        values, namespaces, writers = (defaultdict[str, float](float) for _ in range(3))
+        # Namespaces and writers are tallied apart: one operator may write in many namespaces, and many in one.
+        values_by_namespace = defaultdict[str, float](float)
+        bytes_by_namespace = defaultdict[str, float](float)
+        bytes_by_writer = defaultdict[str, float](float)
         for part in parts:
-            for entry, packed in zip(part.read, part.sizes, strict=True):
+            for entry, size in zip(part.read, part.sizes, strict=True):
                 group = grouper.group(entry)
-                cumulative = cumulative + part.weight
-                # Repeat or skip the entry by its weight: one that represents 5 % of the values fills 5 % of
-                # `read`.
-                read += [entry] * (round(min(count, _ENTRIES) * cumulative / count) - len(read))
-                values[group.namespace] += part.weight
-                namespaces[group.namespace] += part.weight * file_bytes(packed)
-                writers[group.by] += part.weight * file_bytes(packed)
-        namespace, by = (max(sizes, key=sizes.__getitem__) for sizes in (namespaces, writers))
-        size = sum(writers.values())
-        namespace_bytes = round(namespaces[namespace])
-        group = Group(group.resource, namespace, by)
-        share = writers[by] / size
-        in_group = max(round(values[namespace]), 1)
+                values_by_namespace[group.namespace] += part.weight
+                bytes_by_namespace[group.namespace] += part.weight * file_bytes(size)
+                bytes_by_writer[group.by] += part.weight * file_bytes(size)
+        namespace = max(bytes_by_namespace, key=bytes_by_namespace.__getitem__)
+        writer = max(bytes_by_writer, key=bytes_by_writer.__getitem__)
+        total_bytes = sum(bytes_by_writer.values())
         return cls(
-            group, share, count, in_group, round(size), tuple(read), span, parts, namespace_bytes
+            group=Group(group.resource, namespace, writer),
+            share=bytes_by_writer[writer] / total_bytes,
+            values=count,
+            values_in_namespace=max(round(values_by_namespace[namespace]), 1),
+            bytes=round(total_bytes),
+            entries=_evenly_weighted(parts, count),
+            span=span,
+            parts=parts,
+            namespace_bytes=round(bytes_by_namespace[namespace]),
         )
 
     async def with_exact_namespace_count(self, client: MemberClient) -> ResourceSample:
@@ -93,8 +96,10 @@ class ResourceSample:
         """Count the keys in the main namespace; if it has most of them, by counting the others."""
         start, end = self.span
         prefix = start + self.group.namespace.encode() + b"/"
-        # Among very many keys, the sample has too few parts to show that the namespace has most.
-        if 2 * self.values_in_namespace > self.values and self.values <= MAX_COUNTED_KEYS:
+        # Counting holds up writes, so count the smaller side. But a huge resource has only a few parts, which
+        # are too little evidence that the other namespaces really are the smaller side.
+        seems_to_have_most = 2 * self.values_in_namespace > self.values
+        if seems_to_have_most and self.values <= MAX_COUNTED_KEYS:
             before = await self.count_keys(client, (start, prefix))
             return self.values - before - await self.count_keys(client, (prefix_end(prefix), end))
         return await self.count_keys(client, (prefix, prefix_end(prefix)))
@@ -102,14 +107,29 @@ class ResourceSample:
     async def count_keys(self, client: MemberClient, span: Span) -> int:
         """Count the keys of a span within the resource. Raises EtcdError.
 
-        If the resource is crowded, etcd counts only the keys outside the parts that the span contains.
+        If the resource has too many keys to count again, the parts that lie wholly within the span contribute
+        their earlier counts, and etcd counts only the two edges before and after them.
         """
         start, end = span
         parts = self.parts if self.has_too_many_keys_to_count else ()
-        inside = [each for each in parts if start <= each.read[0].key < each.end <= end]
-        rest = [(start, inside[0].read[0].key), (inside[-1].end, end)] if inside else [span]
-        count = sum(each.count for each in inside)
-        for each in rest:
-            if each[0] != each[1]:
-                count += (await client.range(*each, count_only=True, serializable=True)).count
+        contained = [part for part in parts if start <= part.read[0].key < part.end <= end]
+        uncounted = [span]
+        if contained:
+            uncounted = [(start, contained[0].read[0].key), (contained[-1].end, end)]
+        count = sum(part.count for part in contained)
+        for low, high in uncounted:
+            if low != high:
+                count += (await client.range(low, high, count_only=True, serializable=True)).count
         return count
+
+
+def _evenly_weighted(parts: Sequence[SampledRange], key_count: int) -> tuple[KeyValue, ...]:
+    """Repeat or skip the entries, so that one that stands for 5 % of the keys fills 5 % of the result."""
+    entries = list[KeyValue]()
+    keys_so_far = 0.0
+    for part in parts:
+        for entry in part.read:
+            keys_so_far += part.weight
+            length_so_far = round(min(key_count, _ENTRIES) * keys_so_far / key_count)
+            entries += [entry] * (length_so_far - len(entries))
+    return tuple(entries)

@@ -1,17 +1,14 @@
-"""Divides the keys of an application other than Kubernetes by folder, for `live_sample`.
+"""Divides the sample of an application other than Kubernetes by folder: a key prefix that ends in a slash.
 
-A *folder* is a key prefix that ends in a slash. Folders are to such an application what resources are to
-Kubernetes, so a value should not represent the keys of another folder. A *span* is a range of keys, and `found`
-maps each span to its sampled parts. A *part* (`SampledRange`) is `count` neighbouring keys before its `end`.
-Those that were `read`, with their `sizes`, represent all of them. `reader.part` counts a range and reads its
-first values, with one request. It returns None for an empty range.
+A sampled value stands for the unread keys near it. If /app/jobs/ has small values and /app/logs/ large ones, a
+value from one must not stand for keys of the other. So each folder should get a key range (a span) of its own.
+`found` maps each span to its parts: subranges, each with a `count` of keys, of which the first were `read`.
 
-One request counts the keys from the end of a folder to the end of its span. The folder's count follows by
-subtraction, and the values that were read show the next folder. If no key follows, the request is cheap.
+etcd cannot list folders, but one request counts a range and reads its first values. For example, /app/ has
+1,000 keys, and those that were read lie in /app/jobs/. A request for the rest of /app/ after that folder counts
+300 keys. So /app/jobs/ has 700, and the values in the answer show the next folder.
 
-A key's `grouping_folder` is the one of its folders under which reports group it.
-`keyspace.owner(key).root` is the prefix of the Kubernetes cluster that a key belongs to, or else that of the
-main cluster. `reader.link.each` calls a function for each item, several at once if round trips are long.
+`split_at_folders` repeats that step. `split_at_heaviest` later separates a large folder that it has missed.
 """
 
 from __future__ import annotations
@@ -19,7 +16,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace, grouping_folder, key_folders
 from etcdmaint.etcd.types import prefix_end
@@ -42,6 +39,15 @@ _ID = re.compile(rb"\d.*\d")
 _NO_END: Final = b"\0"
 
 
+class _Folder(NamedTuple):
+    """The key range of a folder, or of the names that differ only by a number, such as job-1 and job-2."""
+
+    start: bytes
+    end: bytes
+    is_named: bool
+    """False for a folder with an ID, such as /jobs/4711/. It is one of many alike, which are not separated."""
+
+
 async def split_at_folders(
     reader: RangeSampler, found: dict[Span, list[SampledRange]], spans: list[Span]
 ) -> None:
@@ -49,54 +55,74 @@ async def split_at_folders(
 
     `found` covers every key at all times, so the caller may cancel this and still use it.
     """
-    # For the limits: the keys that etcd has counted so far, and the splits at folders with a name of their own.
-    counted = splits = 0
-
-    async def split(span: Span) -> list[Span]:
-        """Split a span at the end of a folder with one request. Return the spans that may split further."""
-        nonlocal counted, splits
-        start, end = span
-        (part,) = found[span]
-        # The folder is the widest range around the last read key that ends before the span does.
-        inner = (
-            each for each in _ranges_around(part.read[-1].key) if end == _NO_END or each[1] < end
-        )
-        if part.count <= VALUES_PER_RESOURCE or not (key_range := next(inner, None)):
-            return []
-        # `is_named` is False for a folder with an ID. `behind` is the keys of the span that follow the folder.
-        low, high, is_named = key_range
-        behind = await reader.part(high, end, FIRST_VALUES)
-        if behind:
-            counted = counted + behind.count
-            splits = splits + is_named
-            part.count = max(part.count - behind.count, len(part.read))
-        del found[span]
-        part.end = high
-        # `part` now ends with the folder. If that `is_apart`, `part` and `start` also move up to its beginning.
-        # A folder with an ID stays in one span with the keys that follow it. If there are none, it gets a span
-        # of its own, and the next split looks inside it.
-        is_apart = is_named or not behind
-        if is_apart and (keys_before := sum(entry.key < low for entry in part.read)):
-            # The keys before the folder were all read, and represent only themselves.
-            found[start, low] = [
-                SampledRange(low, keys_before, part.read[:keys_before], part.sizes[:keys_before])
-            ]
-            part = SampledRange(
-                high, part.count - keys_before, part.read[keys_before:], part.sizes[keys_before:]
-            )
-        start = max(start, low) if is_apart else start
-        # The folder is one of many alike, or a limit is reached: keep both parts in one span.
-        if behind and not (is_named and counted <= _MAX_FOLDER_KEYS and splits <= FOLDERS):
-            found[start, end] = [part, behind]
-            return []
-        parts = {(start, high): [part]} | ({(high, end): [behind]} if behind else {})
-        found.update(parts)
-        return [*parts]
-
+    splitter = _Splitter(reader, found)
     while spans:
         # Split the results again until none is left, the spans with the most keys first.
         spans = sorted(spans, key=lambda span: -found[span][0].count)
-        spans = [span for some in await reader.link.map_concurrently(split, spans) for span in some]
+        results = await reader.link.map_concurrently(splitter.split, spans)
+        spans = [span for result in results for span in result]
+
+
+class _Splitter:
+    """Splits spans of `found`, within limits on the number of folders and on the keys that etcd counts."""
+
+    def __init__(self, reader: RangeSampler, found: dict[Span, list[SampledRange]]) -> None:
+        self._reader = reader
+        self._found = found
+        self._counted_keys = 0
+        self._named_folders = 0
+
+    async def split(self, span: Span) -> list[Span]:
+        """Split a span at the end of a folder with one request. Return the spans that may split further."""
+        start, end = span
+        (part,) = self._found[span]
+        folder = _widest_folder(part.read[-1].key, ending_before=end)
+        if part.count <= VALUES_PER_RESOURCE or folder is None:
+            return []
+        following = await self._reader.part(folder.end, end, FIRST_VALUES)
+        # Nothing below awaits, so a cancellation cannot leave `found` with a hole.
+        if following:
+            self._counted_keys += following.count
+            if folder.is_named:
+                self._named_folders += 1
+            part.count = max(part.count - following.count, len(part.read))
+        del self._found[span]
+        part.end = folder.end
+        # A folder with an ID gets its own span only if no key follows. The next split then looks inside it.
+        if folder.is_named or not following:
+            part = self._split_off_earlier_keys(part, start, folder)
+            start = max(start, folder.start)
+        if not following:
+            self._found[start, folder.end] = [part]
+            return [(start, folder.end)]
+        is_within_limits = self._counted_keys <= _MAX_FOLDER_KEYS and self._named_folders <= FOLDERS
+        if not (folder.is_named and is_within_limits):
+            self._found[start, end] = [part, following]
+            return []
+        self._found[start, folder.end] = [part]
+        self._found[folder.end, end] = [following]
+        return [(start, folder.end), (folder.end, end)]
+
+    def _split_off_earlier_keys(
+        self, part: SampledRange, start: bytes, folder: _Folder
+    ) -> SampledRange:
+        """Give the keys before the folder, which were all read, their own span. Return the rest of the part."""
+        earlier = sum(entry.key < folder.start for entry in part.read)
+        if not earlier:
+            return part
+        self._found[start, folder.start] = [
+            SampledRange(folder.start, earlier, part.read[:earlier], part.sizes[:earlier])
+        ]
+        return SampledRange(
+            folder.end, part.count - earlier, part.read[earlier:], part.sizes[earlier:]
+        )
+
+
+def _widest_folder(key: bytes, *, ending_before: bytes) -> _Folder | None:
+    for folder in _ranges_around(key):
+        if ending_before == _NO_END or folder.end < ending_before:
+            return folder
+    return None
 
 
 async def split_at_heaviest(
@@ -139,25 +165,28 @@ async def split_at_heaviest(
 
 
 def _cut(parts: list[SampledRange], span: Span, places: range) -> list[SampledRange]:
-    """Return these neighbouring parts, cut down to a span. `places` are its keys' indexes among theirs."""
+    """Return these neighbouring parts, cut down to a span. `places` are its keys' indexes among theirs.
+
+    For example, two parts of 100 keys and the places 70 to 150 give parts of 30 and 50 keys. A part with no
+    read value in the span is dropped, and its keys count for the next part that is kept, or else the last.
+    """
     start, end = span
     cut_parts = list[SampledRange]()
-    # As indexes among all keys: where the current part ends, and up to where `cut_parts` count the keys.
-    passed = 0
-    taken = places.start
+    part_end_index = 0
+    assigned_up_to = places.start
     for part in parts:
-        passed += part.count
+        part_end_index += part.count
         rows = zip(part.read, part.sizes, strict=True)
         inside = [(kv, n) for kv, n in rows if start <= kv.key and (end == _NO_END or kv.key < end)]
         if inside:
-            count = max(min(passed, places.stop) - taken, len(inside))
+            count = max(min(part_end_index, places.stop) - assigned_up_to, len(inside))
             cut_parts.append(
                 SampledRange(part.end, count, [kv for kv, _ in inside], [n for _, n in inside])
             )
-            taken += count
+            assigned_up_to += count
     if cut_parts:
         cut_parts[-1].end = end
-        cut_parts[-1].count += max(places.stop - taken, 0)
+        cut_parts[-1].count += max(places.stop - assigned_up_to, 0)
     return cut_parts
 
 
@@ -191,16 +220,18 @@ def is_mixed(keyspace: Keyspace, parts: list[SampledRange]) -> bool:
     return len(subtrees) > 1 and any(part.unread for part in parts)
 
 
-def _ranges_around(key: bytes) -> Iterator[tuple[bytes, bytes, bool]]:
+def _ranges_around(key: bytes) -> Iterator[_Folder]:
     """Yield the ranges around a key, the widest first: its folders, and the names that differ by a number.
 
-    The last item is False for a folder with an ID, which is one of many that are alike.
+    For /app/job-17/log, these include /app/, all keys with /app/job- and a digit, and /app/job-17/.
     """
     above = b""
     for folder in (*key_folders(key, _MAX_DEPTH), b""):
         if word := _BEFORE_NUMBER.match(key, len(above)):
             # All names that go on with a digit: in ASCII, ":" follows "9".
-            yield key[: word.end()] + b"0", key[: word.end()] + b":", True
+            stem = key[: word.end()]
+            yield _Folder(stem + b"0", stem + b":", is_named=True)
         if folder:
-            yield folder, prefix_end(folder), not (word or _ID.search(folder, len(above)))
+            has_id = word or _ID.search(folder, len(above))
+            yield _Folder(folder, prefix_end(folder), is_named=not has_id)
         above = folder

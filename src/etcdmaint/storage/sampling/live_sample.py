@@ -1,11 +1,12 @@
-"""Samples the live data of etcd: counts all keys exactly, and reads some values spread over them.
+"""Estimates the size of etcd's live data without reading all of it: counts all keys, and reads some values.
 
-`sample_live` is the entry. `Sampling.count` finds the resources, and `Sampling.refine` divides each into
-*parts*: ranges of keys whose first values represent them. Most requests go to the resources that have most
-bytes. Reads are serializable, so a member answers them without a majority.
+Reads are serializable, so a member answers them without a majority. `sample_live` takes these steps:
 
-A *span* is the key range of one resource, or of one folder of another application (a *foreign* folder). To
-*list* a resource is to read the names of its keys, from which `every_nth` then draws values.
+1. Find the key range (span) of each resource and of each other application, and count its keys.
+2. Give the folders of the other applications spans of their own, because their values can differ widely.
+3. Read a small span whole. Divide a large one into subranges (parts), whose first values stand for the rest.
+   Most requests go to the spans with the most bytes.
+4. Where first values may mislead, as among Helm's Secrets, list the keys and read every nth value instead.
 """
 
 from __future__ import annotations
@@ -47,8 +48,8 @@ _PARTS = 7
 _MIN_PARTS = 3
 _MAX_PARTS = 48
 # A resource with less than these shares of the store's bytes and keys needs only a few parts.
-_NEGLIGIBLE = 0.02
-_FEW_KEYS = 0.04
+_NEGLIGIBLE_BYTES_SHARE = 0.02
+_FEW_KEYS_SHARE = 0.04
 # A resource is listed with at most so many keys, since each request counts the rest of its part.
 _MAX_LISTED_KEYS: Final = 100_000
 # Among more keys than this, a Helm history that fills etcd can lie between the places that are read.
@@ -57,7 +58,7 @@ _MANY_KEYS: Final = 8 * VALUES_PER_RESOURCE
 _SMALL_VALUES = 5 * VALUES_PER_RESOURCE
 _SMALL_BYTES = 6 << 20
 # Sizes are uneven if the largest is so many times the median, and their spread amounts to so many bytes.
-_UNEVEN = 8
+_UNEVEN_RATIO = 8
 _UNEVEN_BYTES = 64 << 20
 
 
@@ -122,6 +123,34 @@ async def sample_live(
     return LiveSample(sampling.resources)
 
 
+@dataclass(frozen=True, kw_only=True)
+class _Budget:
+    """Shares out reads among the spans, by their `counts` of keys and their first estimated `sizes`."""
+
+    counts: Mapping[Span, int]
+    sizes: Mapping[Span, float]
+    folder_shares: Mapping[Span, float]
+    """The fraction of one resource's reads that a folder of another application gets. Other spans get 1."""
+    negligible_bytes: float
+
+    def values_for(self, span: Span) -> int:
+        """Return how many values may be read of a span."""
+        return max(round(VALUES_PER_RESOURCE * self.folder_shares.get(span, 1)), FIRST_VALUES)
+
+    @cached_property
+    def large_sizes(self) -> dict[Span, float]:
+        """The bytes of each span that has more keys than may be read."""
+        sizes = self.sizes.items()
+        return {span: size for span, size in sizes if self.counts[span] > self.values_for(span)}
+
+    def parts_for(self, span: Span) -> int:
+        """Return the parts for a large span. Of 4 resources, one with half the bytes gets 7 * 4 / 2 + 7."""
+        resources = sum(self.folder_shares.get(each, 1) for each in self.large_sizes)
+        share_of_bytes = self.large_sizes[span] / sum(self.large_sizes.values())
+        base_parts = max(round(_PARTS * self.folder_shares.get(span, 1)), _MIN_PARTS)
+        return int(_PARTS * resources * share_of_bytes) + base_parts
+
+
 class Sampling:
     """Takes one sample: call `count`, then `refine`. Both raise EtcdError.
 
@@ -135,7 +164,7 @@ class Sampling:
         self.is_counted = False
         """Whether `resources` has every key."""
         self._reader = reader
-        self._foreign: list[Span] = []
+        self._other_applications: list[Span] = []
         self._keyspace = Keyspace()
 
     @property
@@ -143,7 +172,11 @@ class Sampling:
         """The spans with more folders than could be separated, unless they have few of all keys."""
         keys = {span: sum(part.count for part in parts) for span, parts in self.resources.items()}
         spans = [span for span, parts in self.resources.items() if is_mixed(self._keyspace, parts)]
-        return spans if sum(keys[each] for each in spans) > _FEW_KEYS * sum(keys.values()) else []
+        return (
+            spans
+            if sum(keys[each] for each in spans) > _FEW_KEYS_SHARE * sum(keys.values())
+            else []
+        )
 
     async def count(self, keyspace: Keyspace, prefix: bytes = b"") -> None:
         """Count the keys of each resource, and read its first values."""
@@ -154,7 +187,7 @@ class Sampling:
                 self.resources[span] = [part]
         else:
             await (finder := ResourceFinder(self._reader, keyspace, self.resources)).find()
-            self._foreign = finder.foreign
+            self._other_applications = finder.foreign
         self.is_counted = True
 
     async def refine(self, *, largest_first: bool = False) -> None:
@@ -162,84 +195,86 @@ class Sampling:
 
         Then read every nth value of the resources whose first values may mislead.
         """
-        parts_by_span = self.resources
-        reader = self._reader
-        await split_at_folders(reader, parts_by_span, self._foreign)
-        counts = {span: sum(part.count for part in parts) for span, parts in parts_by_span.items()}
-        sizes = {span: sum(part.size for part in parts) for span, parts in parts_by_span.items()}
-        shares = self._shares(counts, sizes)
-        # How many values may be read of each span. A span without an entry in `shares` gets the whole number.
-        values = {
-            span: max(round(VALUES_PER_RESOURCE * shares.get(span, 1)), FIRST_VALUES)
-            for span in parts_by_span
-        }
-        # A span is large if it has more keys than values may be read of it.
-        large = {span: size for span, size in sizes.items() if counts[span] > values[span]}
-        first_parts = (part for parts in parts_by_span.values() for part in parts)
-        negligible_bytes = _NEGLIGIBLE * sum(
-            each.count * median(each.sizes) for each in first_parts
-        )
-        few_keys = _FEW_KEYS * sum(counts.values())
+        await split_at_folders(self._reader, self.resources, self._other_applications)
+        budget = self._budget()
+        spans = list(self.resources)
+        if largest_first:
+            spans.sort(key=lambda span: -budget.sizes[span])
+        await self._reader.link.map_concurrently(lambda span: self._read_more(span, budget), spans)
+        await self._correct_misleading_spans()
 
-        async def read_more(span: Span) -> None:
-            parts = parts_by_span[span]
-            if span not in large:
-                await reader.link.map_concurrently(reader.whole, parts)
-                return
-            resources = sum(shares.get(each, 1) for each in large)
-            # With 4 large resources, one that has half of their bytes gets 7 * 4 / 2 + 7 = 21 parts.
-            wanted = int(_PARTS * resources * (large[span] / sum(large.values())))
-            wanted += max(round(_PARTS * shares.get(span, 1)), _MIN_PARTS)
-            keys = counts[span]
-            secrets = _is_secrets(parts)
-            if secrets and keys <= _MANY_KEYS:
-                wanted += _PARTS  # they are listed only if a key of Helm shows
-            # Stop early in a resource with few keys and bytes. Not in Secrets, where Helm's large ones may be
-            # unseen.
-            stop_below = negligible_bytes if keys < few_keys and not secrets else 0
-            await reader.divide(parts, min(wanted, _MAX_PARTS), stop_below, values[span])
-            # It is a foreign span that is not read whole.
-            if span in shares:
-                await split_at_heaviest(reader, parts_by_span, span)
+    def _budget(self) -> _Budget:
+        spans = self.resources.items()
+        counts = {span: sum(part.count for part in parts) for span, parts in spans}
+        sizes = {span: sum(part.size for part in parts) for span, parts in spans}
+        typical_bytes = sum(part.count * median(part.sizes) for _, parts in spans for part in parts)
+        return _Budget(
+            counts=counts,
+            sizes=sizes,
+            folder_shares=self._shares(counts, sizes),
+            negligible_bytes=_NEGLIGIBLE_BYTES_SHARE * typical_bytes,
+        )
+
+    async def _read_more(self, span: Span, budget: _Budget) -> None:
+        """Read a small span whole, or divide a large one."""
+        reader = self._reader
+        parts = self.resources[span]
+        if span not in budget.large_sizes:
+            await reader.link.map_concurrently(reader.whole, parts)
+            return
+        wanted = budget.parts_for(span)
+        keys = budget.counts[span]
+        # Helm's large Secrets are easily missed. So Secrets never stop early, and they get more parts if they
+        # are too few to be listed without a sign of Helm.
+        is_secrets = _is_secrets(parts)
+        if is_secrets and keys <= _MANY_KEYS:
+            wanted += _PARTS
+        may_stop_early = keys < _FEW_KEYS_SHARE * sum(budget.counts.values()) and not is_secrets
+        await reader.divide(
+            parts,
+            wanted=min(wanted, _MAX_PARTS),
+            negligible=budget.negligible_bytes if may_stop_early else 0,
+            values=budget.values_for(span),
+        )
+        if span in budget.folder_shares:
+            await split_at_heaviest(reader, self.resources, span)
+
+    async def _correct_misleading_spans(self) -> None:
+        total_bytes = sum(part.size for parts in self.resources.values() for part in parts)
 
         async def correct(span: Span) -> None:
-            parts_by_span[span] = await _corrected(reader, parts_by_span[span], total)
-            if not parts_by_span[span]:
-                del parts_by_span[span]
+            self.resources[span] = await _corrected(self._reader, self.resources[span], total_bytes)
+            if not self.resources[span]:
+                del self.resources[span]
 
-        order = (
-            sorted(parts_by_span, key=lambda span: -sizes[span])
-            if largest_first
-            else [*parts_by_span]
-        )
-        await reader.link.map_concurrently(read_more, order)
-        total = sum(part.size for parts in parts_by_span.values() for part in parts)
-        spans_to_check = [
+        large_spans = [
             span
-            for span, parts in parts_by_span.items()
-            if sum(p.count for p in parts) > VALUES_PER_RESOURCE
+            for span, parts in self.resources.items()
+            if sum(part.count for part in parts) > VALUES_PER_RESOURCE
         ]
-        await reader.link.map_concurrently(correct, spans_to_check)
+        await self._reader.link.map_concurrently(correct, large_spans)
 
     def _shares(self, counts: Mapping[Span, int], sizes: Mapping[Span, float]) -> dict[Span, float]:
-        """Return each foreign folder's share of the values that are read of one application, by its bytes.
+        """Return each folder's share of the values that are read of its application, by its bytes.
 
         An application gets as many as one resource. The folders with the fewest keys have no share: they are
         read whole, within a limit for all of them.
         """
         shares = {}
-        for start, end in self._foreign:
-            inside = [s for s in sizes if start <= s[0] and (s[0] < end or end == ALL_KEYS[1])]
-            total = sum(sizes[each] for each in inside)
-            values = 0
-            size = 0.0
-            for each in sorted(inside, key=counts.__getitem__):
-                unread = max(counts[each] - FIRST_VALUES, 0)
-                values = values + unread
-                size = size + sizes[each] * unread / counts[each]
-                is_over = len(inside) > 1 and (values > _SMALL_VALUES or size > _SMALL_BYTES)
-                if is_over or counts[each] > VALUES_PER_RESOURCE:
-                    shares[each] = sizes[each] / total
+        for start, end in self._other_applications:
+            folders = [s for s in sizes if start <= s[0] and (s[0] < end or end == ALL_KEYS[1])]
+            application_bytes = sum(sizes[folder] for folder in folders)
+            extra_values = 0
+            extra_bytes = 0.0
+            for folder in sorted(folders, key=counts.__getitem__):
+                unread = max(counts[folder] - FIRST_VALUES, 0)
+                extra_values = extra_values + unread
+                extra_bytes = extra_bytes + sizes[folder] * unread / counts[folder]
+                exceeds_limit = len(folders) > 1 and (
+                    extra_values > _SMALL_VALUES or extra_bytes > _SMALL_BYTES
+                )
+                if exceeds_limit or counts[folder] > VALUES_PER_RESOURCE:
+                    shares[folder] = sizes[folder] / application_bytes
         return shares
 
 
@@ -253,7 +288,7 @@ async def _corrected(
     """Read every nth value where the first ones of the parts may mislead, in a store of `total` bytes."""
     keys = sum(part.count for part in parts)
     sizes = [size for part in parts for size in part.sizes]
-    uncertain_bytes = keys * pstdev(sizes) if max(sizes) > _UNEVEN * median(sizes) else 0
+    uncertain_bytes = keys * pstdev(sizes) if max(sizes) > _UNEVEN_RATIO * median(sizes) else 0
     uneven = uncertain_bytes > max(total / 2, _UNEVEN_BYTES)
     has_helm = any(HELM_KEY in entry.key for part in parts for entry in part.read)
     # List the keys if they are not too many, and the sample may be far off: it has a Helm Secret, or there are

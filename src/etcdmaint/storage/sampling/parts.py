@@ -1,9 +1,11 @@
-"""Divides the keys of a resource into parts, and reads some values of each, for `live_sample`.
+"""Spreads a sample over the keys of one resource, by dividing them into ranges, called parts.
 
-A *part* is a range of keys whose number is known, and whose first values represent all of them.
+The first values of a resource are a poor sample, but etcd cannot skip to the nth key, and before 3.7 even a
+list of keys loads every value. So we guess a key in the middle, and ask for the range from there on. The answer
+has the first values after the guess, and the exact number of keys. Those values then stand for that part.
 
-etcd counts the keys of a range in memory, and writes nothing meanwhile. It cannot go to the nth key, and before
-3.7 it loads the value of each key that it lists. So a resource is divided at guessed names.
+A bad guess wastes a request and makes the sample less even, but the counts stay exact. etcd holds up writes
+while it counts, so the total of counted keys is limited. `SampledRange` guesses, and `RangeSampler` reads.
 """
 
 from __future__ import annotations
@@ -27,16 +29,15 @@ VALUES_PER_RESOURCE: Final = 192
 """So many values of a resource are read."""
 MAX_COUNTED_KEYS: Final = 300_000
 """Beyond its first division, no more keys of a resource are counted."""
-# The most values of one request, and the most guesses for a resource.
-_PAGE = 24
-_REQUESTS = 64
+_MAX_VALUES_PER_REQUEST = 24
+_MAX_GUESSES = 64
 _MIN_PARTS: Final = 3
 _PAGE_BYTES: Final = 512 << 10
 _NO_END: Final = b"\0"
 _LETTERS: Final = b"0123456789abcdefghijklmnopqrstuvwxyz"
 _TEXT: Final = range(ord(" "), ord("~") + 1)
 # After so many guesses with nothing behind them, the names are not spelt as expected.
-_MISSES: Final = 2
+_MISSES_BEFORE_SHARED_PREFIX: Final = 2
 _DECIMAL = re.compile(rb"\d+\b")
 _HEX = re.compile(rb"[\da-f]{4,}\b")
 _END_OF_WORD: Final = re.compile(rb"[-.:/]|0{4,}")
@@ -82,31 +83,34 @@ class SampledRange:
         shared_with_end, shared_by_read = (
             len(common_prefix(last, key)) for key in (self.end, self.read[0].key)
         )
-        if self.misses >= _MISSES and shared_by_read - shared_with_end > 1:
+        if self.misses >= _MISSES_BEFORE_SHARED_PREFIX and shared_by_read - shared_with_end > 1:
             # The guesses found no keys, so all names may share a long prefix. Guess halfway along the
             # characters that the read keys share and `end` does not.
             guess = prefix_end(last[: (shared_with_end + shared_by_read) // 2 + 1])
             if last < guess and (guess < self.end or self.end == _NO_END):
                 return guess
         rng = random.Random(last)  # noqa: S311  # the same guess each time
+        # After a miss, all names may share a word. So every other miss is followed by a guess just past it.
+        try_end_of_word = self.misses % 2 == 1
         for index in range(shared_with_end, len(last)):
-            # Choose the alphabet from what follows: digits, hexadecimal digits, letters, or any bytes.
-            base = 10 if _DECIMAL.match(last, index) else 16 if _HEX.match(last, index) else None
-            letters = _LETTERS.upper() if last[index : index + 4].isupper() else _LETTERS
-            letters = letters if last[index] in _TEXT else bytes(range(256))
-            # Sizes may change at round numbers, so parts should not all begin there: draw the later digits.
-            rest = last[index + 1 :] if base == 10 else b""
-            rest = re.sub(rb"\d", lambda _: b"%d" % rng.randrange(10), rest)
-            names = (last[:index] + bytes([each]) + rest for each in letters[:base])
-            if later := [n for n in names if last < n and (n < self.end or self.end == _NO_END)]:
-                if self.misses % 2 and (word := _END_OF_WORD.search(last, index, shared_by_read)):
-                    # Nothing was behind the last guess: perhaps all names have this word.
-                    return prefix_end(last[: word.end()])
-                return median_low(later)
+            later = [
+                name
+                for name in _variants(last, index, rng)
+                if last < name and (name < self.end or self.end == _NO_END)
+            ]
+            if not later:
+                continue
+            if try_end_of_word and (word := _END_OF_WORD.search(last, index, shared_by_read)):
+                return prefix_end(last[: word.end()])
+            return median_low(later)
         return last + b"\0"
 
     def further(self) -> bytes:
-        """Guess a later key in the folder of the last one, spelt like those that were read."""
+        """Guess a later key in the folder of the last one, spelt like those that were read.
+
+        It keeps the folder and the words that the read keys share. To that it adds the median character
+        of the rest of their names, among those that give a key between the last read one and `end`.
+        """
         last = self.read[-1].key
         words = _END_OF_WORD.finditer(common_prefix(self.read[0].key, last))
         prefix_length = max([len(_folder(last)), *(word.end() for word in words)])
@@ -116,6 +120,23 @@ class SampledRange:
             for each in entry.key[prefix_length:]
         )
         return median_high([each for each in names if last < each < self.end] or [last + b"\0"])
+
+
+def _variants(key: bytes, index: int, rng: random.Random) -> list[bytes]:
+    """Return the key's first `index` bytes, continued with each character that is plausible there."""
+    alphabet = _LETTERS
+    if key[index] not in _TEXT:
+        alphabet = bytes(range(256))
+    elif key[index : index + 4].isupper():
+        alphabet = _LETTERS.upper()
+    suffix = b""
+    if _DECIMAL.match(key, index):
+        alphabet = alphabet[:10]
+        # Sizes may change at round numbers, so parts should not all begin there: draw the later digits.
+        suffix = re.sub(rb"\d", lambda _: b"%d" % rng.randrange(10), key[index + 1 :])
+    elif _HEX.match(key, index):
+        alphabet = alphabet[:16]
+    return [key[:index] + bytes([character]) + suffix for character in alphabet]
 
 
 @dataclass(frozen=True)
@@ -150,7 +171,7 @@ class RangeSampler:
         """Read the rest of a part, in pages that grow while the values are small."""
         limit = first = len(part.read)
         while await self.more(part, part.read[-1].key + b"\0", limit):
-            limit = max(first, min(_PAGE, _PAGE_BYTES // max(*part.sizes, 1)))
+            limit = max(first, min(_MAX_VALUES_PER_REQUEST, _PAGE_BYTES // max(*part.sizes, 1)))
         part.count = len(part.read)
 
     async def divide(
@@ -164,20 +185,19 @@ class RangeSampler:
         counted = sum(each.count for each in parts[1:])
         deferred_values = 0
         parts_to_continue = list[SampledRange]()
-        for _ in range(_REQUESTS):
+        for _ in range(_MAX_GUESSES):
             if len(parts) >= _MIN_PARTS and sum(each.size for each in parts) < negligible:
                 return
-            # A few small values may stand before many large ones, so assume at least the mean size for unread
-            # keys.
-            mean_size = max(fmean([size for part in parts for size in part.sizes]), 1)
-            part = max(parts, key=lambda each: each.unread * max(fmean(each.sizes), mean_size))
-            splits_left = min(
-                wanted - len(parts), (MAX_COUNTED_KEYS - counted) // max(part.unread, 1)
-            )
+            part = _with_most_unread_bytes(parts)
+            # At worst, a split makes etcd count all unread keys of the part.
+            affordable_splits = (MAX_COUNTED_KEYS - counted) // max(part.unread, 1)
+            splits_left = min(wanted - len(parts), affordable_splits)
             # A guess with only a few keys behind it has divided nothing. So go on past the limit on counted
             # keys until those behind the guesses are a tenth of this part's unread keys (or of the limit).
-            divided = 10 * counted > min(part.unread, MAX_COUNTED_KEYS) or len(parts) >= wanted
-            if part.unread <= 0 or (splits_left <= 0 and divided):
+            is_divided_enough = (
+                10 * counted > min(part.unread, MAX_COUNTED_KEYS) or len(parts) >= wanted
+            )
+            if part.unread <= 0 or (splits_left <= 0 and is_divided_enough):
                 break
             middle = part.middle()
             limit = max(
@@ -185,17 +205,28 @@ class RangeSampler:
             )
             # A guess that leaves the folder lands at the start of a namespace, which often has its oldest keys,
             # or one kind. Then two thirds of the values are deferred, to be read further on.
-            inside = splits_left <= 1 or middle.startswith(_folder(part.read[-1].key))
-            deferred = 0 if inside else 2 * limit // 3
-            if behind := await self.part(middle, part.end, limit - deferred):
-                parts.insert(parts.index(part) + 1, behind)
-                parts_to_continue += [behind] if deferred else []
-                counted = counted + behind.count
+            reads_all_now = splits_left <= 1 or middle.startswith(_folder(part.read[-1].key))
+            deferred = 0 if reads_all_now else 2 * limit // 3
+            if upper_part := await self.part(middle, part.end, limit - deferred):
+                parts.insert(parts.index(part) + 1, upper_part)
+                if deferred:
+                    parts_to_continue.append(upper_part)
+                counted = counted + upper_part.count
                 deferred_values = deferred_values + deferred
-                part.count = max(part.count - behind.count, len(part.read))
+                part.count = max(part.count - upper_part.count, len(part.read))
             part.end = middle
-            part.misses = 0 if behind else part.misses + 1
-        # Read the deferred values, from further on in their parts.
+            part.misses = 0 if upper_part else part.misses + 1
+        await self._read_deferred(parts, parts_to_continue, values=values, counted=counted)
+
+    async def _read_deferred(
+        self,
+        parts: list[SampledRange],
+        parts_to_continue: list[SampledRange],
+        *,
+        values: int,
+        counted: int,
+    ) -> None:
+        """Read further on in some parts, within the limits on all `values` and on the `counted` keys."""
         for done, part in enumerate(parts_to_continue):
             if counted + part.unread <= MAX_COUNTED_KEYS:
                 limit = _values_per_request(parts, len(parts_to_continue) - done, values)
@@ -224,9 +255,17 @@ def weighted(entries: Sequence[KeyValue], values: int) -> list[tuple[KeyValue, i
     return list((+weights).items())
 
 
+def _with_most_unread_bytes(parts: list[SampledRange]) -> SampledRange:
+    # A few small values may come before many large ones, so assume at least the mean size for unread keys.
+    mean_size = max(fmean([size for part in parts for size in part.sizes]), 1)
+    return max(parts, key=lambda part: part.unread * max(fmean(part.sizes), mean_size))
+
+
 def _values_per_request(parts: list[SampledRange], requests: int, values: int) -> int:
     """Share out those of the `values` that are not yet read among so many requests."""
-    return min((values - sum(len(part.read) for part in parts)) // requests, _PAGE)
+    return min(
+        (values - sum(len(part.read) for part in parts)) // requests, _MAX_VALUES_PER_REQUEST
+    )
 
 
 def _folder(key: bytes) -> bytes:
