@@ -1,11 +1,11 @@
 """Counts the objects that a purge selects, before the command asks whether to delete them.
 
-There can be millions. So each is reduced to a *row*: a plain tuple with only what its deletion, the summary and
-the rules for room need. Rows are stored compressed. `storage purge` runs one `SelectionCount`.
+There can be millions, which would not fit into memory as Python objects. So each is reduced to a row with only
+what is needed to delete it, to show it in the summary, and to estimate the space that its deletion takes. Rows
+are stored compressed by `marshal`, which rejects named tuples, so they are plain ones.
 
-An object is *disposable* if its deletion is known to set nothing off, and an *objection* says why it is not.
-Its *outline* is its metadata and whether it has finished, or None if it was not read. Its *dependents* name it
-as their owner, so the garbage collector deletes them with it.
+`row_of` builds a row, and `ObjectsToDelete` stores and sums up rows. `SelectionCount` runs the scan. With
+`--disposable`, it sets aside each object that is not known to be safe to delete, with the objection to that.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.purge.label_counts import LabelCounts, Labels
 from etcdmaint.purge.last_write import LATELY_SECONDS, classify_last_write
 from etcdmaint.purge.matcher import Matcher
+from etcdmaint.purge.outline import DeletionMetadata
 from etcdmaint.purge.safety.disposable import Objection, ObjectionReason, who_may_create_it_again
 from etcdmaint.purge.safety.relatives import OwnersAndDependents
 from etcdmaint.purge.selection import PurgeMatch, tombstone_bytes
@@ -33,50 +34,82 @@ AGE_LIMITS_SECONDS: Final = (3600, 86_400, 7 * 86_400, 30 * 86_400)
 """The seconds at which one group of ages ends, and the next begins."""
 _ROWS_AT_ONCE: Final = 1000
 
-ObjectDescription = tuple[str, str, int, tuple[str, ...], str, int, Labels]
-"""What the summary shows of an object.
-
-In order: the word with which it has finished, its state, its index in AGES, its finalizers, who may create it
-again, its `classify_last_write`, and its labels if they are wanted.
-"""
-ObjectRow = tuple[int, bytes, int, int, int, ObjectDescription | None]
-"""In order: an object's revision, key, stored bytes, decoded bytes, written bytes, and description.
-
-The written bytes are what etcd's file gains if the API server writes the object again to delete it, with the
-record of its removal. They are 0 if it is not written again, and UNKNOWN if that is not known. The description
-is None if the object was not read.
-"""
 UNKNOWN: Final = -1
+
+ObjectDescription = tuple[
+    str,  # How it has finished, such as Failed, or "".
+    str,  # Its phase or state, such as status.phase=Running.
+    int,  # Its age group: how many of AGE_LIMITS_SECONDS it has reached, or UNKNOWN.
+    tuple[str, ...],  # Its finalizers.
+    str,  # Who may create it again.
+    int,  # Whether it was written lately, as `classify_last_write` says.
+    Labels,  # Its labels, if they are wanted.
+]
+"""What the summary shows of an object."""
+ObjectRow = tuple[
+    int,  # The mod_revision.
+    bytes,  # The key.
+    int,  # The bytes of the stored value.
+    int,  # The bytes of the decoded value.
+    int,  # See `_bytes_written_on_deletion`.
+    ObjectDescription | None,  # None if the object was not read.
+]
 
 
 def row_of(match: PurgeMatch, now: float = 0.0, *, with_labels: bool = False) -> ObjectRow:
     """Return the row of a selected object. Its age is counted at the Unix time `now`."""
     entry = match.entry
-    is_written = match.is_rewritten_on_deletion
-    written = UNKNOWN if is_written is None else is_written and match.written_bytes
     description = None
-    if outline := match.deletion_metadata:
-        age = (
-            bisect_right(AGE_LIMITS_SECONDS, now - outline.created_at)
-            if outline.created_at
-            else UNKNOWN
-        )
-        recreator = who_may_create_it_again(match.location, outline)
-        labels = outline.labels.items() if with_labels else ()
-        text_labels = tuple(
-            (name, value) for name, value in labels if type(name) is type(value) is str
-        )
+    if metadata := match.deletion_metadata:
         description = (
-            outline.final_state,
-            outline.state_selector,
-            age,
-            outline.finalizers,
-            recreator,
-            classify_last_write(entry, outline, now - LATELY_SECONDS),
-            text_labels,
+            metadata.final_state,
+            metadata.state_selector,
+            _age_group(metadata, now),
+            metadata.finalizers,
+            who_may_create_it_again(match.location, metadata),
+            classify_last_write(entry, metadata, now - LATELY_SECONDS),
+            _text_labels(metadata) if with_labels else (),
         )
-    decoded = len(match.plaintext or b"")
-    return entry.mod_revision, entry.key, len(entry.value), decoded, written, description
+    decoded_bytes = len(match.plaintext or b"")
+    written_bytes = _bytes_written_on_deletion(match)
+    return (
+        entry.mod_revision,
+        entry.key,
+        len(entry.value),
+        decoded_bytes,
+        written_bytes,
+        description,
+    )
+
+
+def _bytes_written_on_deletion(match: PurgeMatch) -> int:
+    """Return what etcd's file gains if the API server stores the object again to delete it.
+
+    That is 0 for an object that is not stored again, and UNKNOWN for one that was not read.
+    """
+    is_rewritten = match.is_rewritten_on_deletion
+    if is_rewritten is None:
+        return UNKNOWN
+    return match.written_bytes if is_rewritten else 0
+
+
+def _age_group(metadata: DeletionMetadata, now: float) -> int:
+    if not metadata.created_at:
+        return UNKNOWN
+    return bisect_right(AGE_LIMITS_SECONDS, now - metadata.created_at)
+
+
+def _text_labels(metadata: DeletionMetadata) -> Labels:
+    """Return the labels that are strings. A malformed object may have others."""
+    labels = metadata.labels.items()
+    return tuple((name, value) for name, value in labels if type(name) is type(value) is str)
+
+
+def _without_labels(description: ObjectDescription | None) -> ObjectDescription | None:
+    if description is None:
+        return None
+    final_state, state, age_group, finalizers, recreator, last_write, _labels = description
+    return final_state, state, age_group, finalizers, recreator, last_write, ()
 
 
 @dataclass(slots=True)
@@ -93,7 +126,7 @@ class ObjectsToDelete:
     rewritten_count: int = 0
     """How many of them the API server writes again."""
     descriptions: Counter[ObjectDescription | None] = field(default_factory=Counter)
-    """These have no labels, in which all objects may differ."""
+    """How many objects fit each description. Labels are left out, because they may differ for every object."""
     count_by_key_folder: Counter[bytes] = field(default_factory=Counter)
     """How many keys begin alike up to their last slash, which follows the namespace."""
 
@@ -102,8 +135,7 @@ class ObjectsToDelete:
         if not rows:
             return
         _, keys, stored, decoded, written, descriptions = zip(*rows, strict=True)
-        # Drop the labels, which are the last part.
-        self.descriptions.update(each and (*each[:-1], ()) for each in descriptions)
+        self.descriptions.update(map(_without_labels, descriptions))
         self.count_by_key_folder.update(key.rpartition(b"/")[0] for key in keys)
         self.examples += rows[: MAX_EXAMPLES - len(self.examples)]
         self.count += len(rows)
@@ -117,7 +149,7 @@ class ObjectsToDelete:
 
     def locations(self, keyspace: Keyspace) -> Iterator[Location]:
         """Yield the objects whose rows were kept."""
-        yield from filter(None, (keyspace.locate(row[1]) for row in self.rows))
+        yield from filter(None, (keyspace.locate(key) for _, key, *_ in self.rows))
 
 
 def count_labels(to_delete: Iterable[ObjectsToDelete]) -> LabelCounts:
@@ -125,7 +157,8 @@ def count_labels(to_delete: Iterable[ObjectsToDelete]) -> LabelCounts:
     counts = LabelCounts()
     for *_, description in chain.from_iterable(objects.rows for objects in to_delete):
         if description:
-            counts.add(description[-1])
+            *_, labels = description
+            counts.add(labels)
     return counts
 
 
@@ -146,29 +179,31 @@ class NonDisposableObjects:
 
 @dataclass(slots=True)
 class SelectionCount:
-    """One scan of a selection's keys. Afterwards `to_delete` has the objects to delete, and `not_disposable`
-    those that stay.
+    """One scan of a selection's keys. The caller sets the inputs, awaits `read`, and then reads the results."""
 
-    Rows are stored only if `values_are_read`. For a deletion `in_etcd`, objects with finalizers are left out,
-    and counted in `with_finalizers`. `possibly_running_count` counts the objects to delete that may
-    still be running.
-    `relatives` has been given the objects of other resources as of the revision `relatives_revision`,
-    or none if that is None.
-    """
-
+    # The inputs.
     matcher: Matcher
     relatives: OwnersAndDependents
+    """Looks up owners, and knows the dependents that the garbage collector would delete with an object."""
     relatives_revision: int | None
+    """The revision at which the possible dependents in other resources were read, or None if they were not."""
     values_are_read: bool = True
+    """If only keys are read, the objects are counted, but their rows are not stored."""
     in_etcd: bool = False
+    """Whether the objects will be deleted directly in etcd, where no finalizer runs."""
+    with_labels: bool = False
+    """Whether the rows get the objects' labels."""
+
+    # The results.
     to_delete: ObjectsToDelete = field(default_factory=ObjectsToDelete)
     not_disposable: NonDisposableObjects = field(default_factory=NonDisposableObjects)
+    """With `--disposable`: the objects that stay."""
     with_finalizers: int = 0
+    """Without `--disposable`: how many objects a deletion `in_etcd` leaves, as they may have finalizers."""
     possibly_running_count: int = 0
+    """Without `--disposable`: how many of the objects to delete may still be running."""
     revision: int = 0
     """The revision at which the scan began."""
-    with_labels: bool = False
-    """Whether the rows have the objects' labels."""
 
     async def read(self, scanner: Scanner, progress: ScanProgress) -> None:
         """Count all that is left of a scan. Raises what the scanner raises, and KmsUnavailable."""
@@ -187,19 +222,19 @@ class SelectionCount:
                 rows = [row_of(each, now, with_labels=self.with_labels) for each in matches]
                 self.to_delete.add(rows, keep=self.values_are_read)
         self.revision = progress.revisions[0]
-        are_secrets = self.relatives.kind == "Secret"
-        if selection.disposable and (self.relatives.may_have_dependents or are_secrets):
+        may_be_helm_releases = self.relatives.kind == "Secret"
+        if selection.disposable and (self.relatives.may_have_dependents or may_be_helm_releases):
             self._keep_what_others_need()
 
     def _deletable(self, matches: list[PurgeMatch]) -> list[PurgeMatch]:
         """Return the matches to delete without `--disposable`, and update the two counts."""
         if self.in_etcd:
-            self.with_finalizers += len(matches)
-            # No finalizer runs at a deletion in etcd. An object that cannot be read may have one.
-            matches = [
+            # An object that cannot be read may have a finalizer too.
+            without_finalizers = [
                 m for m in matches if m.deletion_metadata and not m.deletion_metadata.finalizers
             ]
-            self.with_finalizers -= len(matches)
+            self.with_finalizers += len(matches) - len(without_finalizers)
+            matches = without_finalizers
         self.possibly_running_count += sum(
             m.deletion_metadata.may_be_running for m in matches if m.deletion_metadata
         )
@@ -214,7 +249,7 @@ class SelectionCount:
         objections = await self.relatives.objections(objects, in_etcd=self.in_etcd)
         disposable = []
         for match, objection in zip(matches, objections, strict=True):
-            # It may own what did not exist yet when the dependents were read.
+            # An object that was written after the dependents were read may own some that we have not seen.
             is_newer = (
                 self.relatives_revision is not None
                 and match.entry.mod_revision > self.relatives_revision
@@ -228,21 +263,24 @@ class SelectionCount:
         return disposable
 
     def _keep_what_others_need(self) -> None:
-        """Move from `to_delete` to `not_disposable` what a Helm release needs, and the objects whose dependents
-        must stay.
+        """Move objects to `not_disposable` if a Helm release needs them, or if their dependents must stay.
 
-        The deployed revision or a dependent can have a later key, so this has to wait for the end of the scan.
+        Helm's deployed revision or a dependent can have a later key, so this has to wait for the end of the
+        scan.
         """
+        keyspace = self.matcher.filter.object_reader.keyspace
         rows = self.to_delete.rows.drain()
         self.to_delete = ObjectsToDelete()
         while block := list(islice(rows, _ROWS_AT_ONCE)):
             disposable = []
             for row in block:
-                at = self.matcher.filter.object_reader.keyspace.locate(row[1])
-                assert at is not None
-                objection = self.relatives.helm_releases.objection(at)
-                if objection := objection or self.relatives.objection_of_dependents(at):
-                    self.not_disposable.add(at, row, objection)
+                _, key, *_ = row
+                location = keyspace.locate(key)
+                assert location is not None
+                objection = self.relatives.helm_releases.objection(location)
+                objection = objection or self.relatives.objection_of_dependents(location)
+                if objection:
+                    self.not_disposable.add(location, row, objection)
                 else:
                     disposable.append(row)
             self.to_delete.add(disposable)

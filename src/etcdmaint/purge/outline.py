@@ -1,8 +1,11 @@
-"""Reduces a stored object to its *outline*: the few facts that decide about its deletion.
+"""Reads from a stored object the few facts that decide whether it may be deleted.
 
-Those are its metadata, its writer, and whether it has finished. A purge and `diagnose` call
-`deletion_metadata_of`. That runs for millions of objects, so built-in kinds are parsed by a protobuf schema
-that has only these fields.
+A purge and `diagnose` need to know an object's owners and finalizers, whether it has finished, and who might
+create it again. `deletion_metadata_of` returns these facts as a `DeletionMetadata`.
+
+The API server stores most built-in kinds as protobuf, and custom resources as documents such as JSON. So there
+are two readers, `_of_protobuf` and `_of_document`, each followed by its helpers. They run for millions of
+objects, so protobuf is parsed by a reduced schema (`outline_pb2`) that has only the fields that are needed.
 """
 
 from __future__ import annotations
@@ -50,7 +53,7 @@ _MALFORMED: Final = (
 )
 _TEMPLATE_HASH_LABEL: Final = "pod-template-hash"
 # The CronJob controller ends a Job's name with its minute since 1970. A date, such as 20270101, is less.
-_MINUTE: Final = re.compile(r"(2[5-9]|[3-9][0-9])[0-9]{6}")
+_CRON_JOB_SUFFIX: Final = re.compile(r"(2[5-9]|[3-9][0-9])[0-9]{6}")
 _BUILT_IN_KINDS: Final = frozenset(BUILT_IN_RESOURCES.values())
 _DECLARING_ANNOTATIONS: Final = (LAST_APPLIED.encode(), TRACKING_ID.encode())
 # A state is shown to people, so no other text of an object may pass for one.
@@ -87,19 +90,17 @@ def _built_in(group: str, kind: str) -> tuple[str, str] | None:
 
 
 class DeletionMetadata(NamedTuple):
-    """What decides about an object's deletion.
-
-    `created_at` is a Unix time. `has_deletion_timestamp` means that it has a deletionTimestamp. `writer` is the
-    client that wrote it last, as `storage scan --by writer` names it.
-    """
+    """The facts about an object that decide about its deletion."""
 
     uid: str
     created_at: float | None
+    """The creationTimestamp as a Unix time."""
     labels: dict[str, str]
     owners: tuple[OwnerReference, ...]
     finalizers: tuple[str, ...]
     has_deletion_timestamp: bool
     writer: str
+    """The client that wrote it last, as `storage scan --by writer` names it."""
     final_state: str
     """The word with which it has finished, such as Failed; "" if it is not known to have."""
     may_be_running: bool
@@ -107,17 +108,20 @@ class DeletionMetadata(NamedTuple):
     state_selector: str = ""
     """Its phase or state as a field selector, such as status.phase=Running."""
     creator: str = ""
-    """The field manager that has created it; "" if that is not known."""
+    """The field manager that has probably created it, as inferred from managedFields, or ""."""
     declared_by: str = ""
-    """The tool that would create it again, such as Helm."""
+    """The tool that has it in a manifest and so would create it again, such as Helm or Argo CD, or ""."""
     certificate_revision: int = 0
     """Which issuance a Certificate of cert-manager has reached, or its request is for."""
     certain_creator: str = ""
-    """The `creator` of a custom resource, if no other client can have left the same signs."""
+    """The `creator` if managedFields prove it, or else "". It is never set for protobuf objects.
+
+    They do if that manager owns generateName, or owns the spec and has not written since the creation.
+    """
     last_written_at: float | None = None
     """The latest Unix time in its managedFields."""
     is_failed_rollback: bool = False
-    """Whether it is a superseded revision of Helm that a failed rollback has made."""
+    """Whether it is Helm's Secret for a rollback that has failed, although its label says `superseded`."""
 
     @property
     def controller(self) -> OwnerReference | None:
@@ -126,18 +130,20 @@ class DeletionMetadata(NamedTuple):
 
     @property
     def owner_names(self) -> tuple[str, ...]:
-        """Its `controller` as KIND/NAME, after the Deployment or CronJob behind that, if the name shows one."""
+        """Its controller as KIND/NAME, preceded by the Deployment or CronJob that the controller's name shows.
+
+        For example, a Pod may have ("Deployment/web", "ReplicaSet/web-5d4f8").
+        """
         if (owner := self.controller) is None:
             return ()
-        controller, (name, _, suffix) = f"{owner.kind}/{owner.name}", owner.name.rpartition("-")
+        controller = f"{owner.kind}/{owner.name}"
+        name, _, suffix = owner.name.rpartition("-")
+        kind = (owner.group, owner.kind)
         # The Deployment controller names each ReplicaSet DEPLOYMENT-HASH, and labels its Pods with that hash.
-        if (
-            owner[:2] == ("apps", "ReplicaSet")
-            and name
-            and self.labels.get(_TEMPLATE_HASH_LABEL) == suffix
-        ):
+        ends_with_hash = self.labels.get(_TEMPLATE_HASH_LABEL) == suffix
+        if kind == ("apps", "ReplicaSet") and name and ends_with_hash:
             return f"Deployment/{name}", controller
-        if owner[:2] == ("batch", "Job") and name and _MINUTE.fullmatch(suffix):
+        if kind == ("batch", "Job") and name and _CRON_JOB_SUFFIX.fullmatch(suffix):
             return f"CronJob/{name}", controller
         return (controller,)
 
@@ -148,19 +154,19 @@ def is_custom(group: str, resource: str) -> bool:
 
 
 def deletion_metadata_of(location: Location, plaintext: bytes | None) -> DeletionMetadata | None:
-    """Return the outline of a decrypted value, or None if it cannot be read. Never raises."""
+    """Return the deletion metadata of a decrypted value, or None if it cannot be read. Never raises."""
     if plaintext is None:
         return None
     try:
-        if plaintext[:4] == PROTOBUF_MAGIC:
-            outline = _of_protobuf(location, plaintext)
+        if plaintext.startswith(PROTOBUF_MAGIC):
+            metadata = _of_protobuf(location, plaintext)
         else:
-            outline = _of_document(location, plaintext)
+            metadata = _of_document(location, plaintext)
     except _MALFORMED:
         return None
-    if location.resource == "secrets" and outline.labels.get("status") == "superseded":
-        return outline._replace(is_failed_rollback=is_failed_rollback(plaintext))
-    return outline
+    if location.resource == "secrets" and metadata.labels.get("status") == "superseded":
+        return metadata._replace(is_failed_rollback=is_failed_rollback(plaintext))
+    return metadata
 
 
 def _writer(location: Location, plaintext: bytes) -> str:
@@ -172,8 +178,8 @@ def _writer(location: Location, plaintext: bytes) -> str:
 
 
 def _of_protobuf(location: Location, plaintext: bytes) -> DeletionMetadata:
-    """Return the outline of a built-in object that is stored as protobuf."""
-    stored = _parse_stored(plaintext[4:])
+    """Return the deletion metadata of a built-in object that is stored as protobuf."""
+    stored = _parse_stored(plaintext[len(PROTOBUF_MAGIC) :])
     raw = stored.raw
     resource = (location.group, location.resource)
     metadata = raw.metadata
@@ -181,57 +187,53 @@ def _of_protobuf(location: Location, plaintext: bytes) -> DeletionMetadata:
     labels = metadata.labels
     finalizers = metadata.finalizers
     status = _status(resource, raw.status) if resource in _STATUS_PARSERS else None
-    ending = final_state_of(*resource, status) if status else ""
-    creator, declared_by = ("", "") if location.resource == "events" else _origin(location, stored)
-    fields = (
-        metadata.uid.decode("utf-8", "replace"),
-        metadata.creation_timestamp.seconds or None,
-        {printable_text(each.key): printable_text(each.value) for each in labels} if labels else {},
-        tuple(map(_owner, owners)) if owners else (),
-        tuple(map(printable_text, finalizers)) if finalizers else (),
-        metadata.HasField("deletion_timestamp"),
-        _writer(location, plaintext),
-        ending,
-        # `may_be_running`: only these built-in kinds can finish.
-        not ending and resource in _STATUS_PARSERS,
-        _state(status) if status else "",
-        creator,
-        declared_by,
-        0,  # `revision` and `certain_creator` are only for custom resources.
-        "",
-        max([each.time.seconds for each in metadata.managed_fields], default=0) or None,
-        False,
+    final_state = final_state_of(*resource, status) if status else ""
+    creator, declared_by = (
+        ("", "") if location.resource == "events" else _creator_and_declaring_tool(location, stored)
     )
-    # `fields` is in the order of the class. This skips the slower constructor of a NamedTuple.
-    return tuple.__new__(DeletionMetadata, fields)
+    write_times = [each.time.seconds for each in metadata.managed_fields]
+    return DeletionMetadata(
+        uid=metadata.uid.decode("utf-8", "replace"),
+        created_at=metadata.creation_timestamp.seconds or None,
+        labels={printable_text(each.key): printable_text(each.value) for each in labels},
+        owners=tuple(map(_protobuf_owner, owners)) if owners else (),
+        finalizers=tuple(map(printable_text, finalizers)) if finalizers else (),
+        has_deletion_timestamp=metadata.HasField("deletion_timestamp"),
+        writer=_writer(location, plaintext),
+        final_state=final_state,
+        may_be_running=not final_state and resource in _STATUS_PARSERS,
+        state_selector=_state_selector(status) if status else "",
+        creator=creator,
+        declared_by=declared_by,
+        last_written_at=max(write_times, default=0) or None,
+    )
 
 
-def _origin(location: Location, stored: Any) -> tuple[str, str]:
+def _creator_and_declaring_tool(location: Location, stored: Any) -> tuple[str, str]:
     """Return the creator of a protobuf object, and the tool that declares it. Each is "" if unknown."""
     metadata = stored.raw.metadata
     created = metadata.creation_timestamp.seconds
     managers = [
         FieldManager(
-            printable_text(each.manager),
-            each.operation == b"Apply",
-            each.fields.raw,
-            # Whether it has not written since the object's creation.
-            0 < each.time.seconds <= created,
+            name=printable_text(each.manager),
+            uses_server_side_apply=each.operation == b"Apply",
+            fields=each.fields.raw,
+            wrote_only_at_creation=0 < each.time.seconds <= created,
         )
         for each in metadata.managed_fields
         if not each.subresource
     ]
-    marks = {
+    annotations = {
         each.key.decode(): each.value.decode("utf-8", "replace")
         for each in metadata.annotations
         if each.key in _DECLARING_ANNOTATIONS
     }
     return creator_among(managers), declaring_tool(
-        printable_text(stored.type.kind), location.name, managers, marks
+        printable_text(stored.type.kind), location.name, managers, annotations
     )
 
 
-def _state(status: Any) -> str:
+def _state_selector(status: Any) -> str:
     """Return the status's phase or state as a field selector, or ""."""
     for name in ("phase", "state") if isinstance(status, dict) else ():
         word = status.get(name)
@@ -240,12 +242,13 @@ def _state(status: Any) -> str:
     return ""
 
 
-def _owner(owner: Any) -> OwnerReference:
+def _protobuf_owner(owner: Any) -> OwnerReference:
     names = owner.api_version.rpartition(b"/")[0], owner.kind, owner.name, owner.uid
     group, kind, name, uid = map(printable_text, names)
     return OwnerReference(group, kind, name, uid, owner.controller)
 
 
+# Of the built-in kinds, only these can finish.
 _STATUS_PARSERS: Final = {
     PODS: pb.PodStatus.FromString,
     JOBS: pb.JobStatus.FromString,
@@ -266,7 +269,7 @@ def _status(kind: tuple[str, str], stored: bytes) -> Status:
 
 
 def _of_document(location: Location, plaintext: bytes) -> DeletionMetadata:
-    """Return the outline of an object that is not stored as protobuf, such as a custom resource."""
+    """Return the deletion metadata of an object that is not stored as protobuf, such as a custom resource."""
     document = document_of(plaintext)
     resource = (location.group, location.resource)
     metadata: Mapping[str, Any] = document["metadata"]
@@ -274,7 +277,7 @@ def _of_document(location: Location, plaintext: bytes) -> DeletionMetadata:
     created = None
     with suppress(*_MALFORMED):
         created = datetime.fromisoformat(metadata["creationTimestamp"]).timestamp()
-    ending = final_state_of(*resource, status)
+    final_state = final_state_of(*resource, status)
     # A status with only observedGeneration is no sign that the object runs.
     has_status = is_custom(*resource) and bool(
         status.keys() - {"observedGeneration"} if isinstance(status, dict) else status
@@ -283,21 +286,21 @@ def _of_document(location: Location, plaintext: bytes) -> DeletionMetadata:
     creator = creator_among(managers)
     annotations = metadata.get("annotations") or {}
     return DeletionMetadata(
-        str(metadata.get("uid") or ""),
-        created,
-        dict(metadata.get("labels") or {}),
-        tuple(map(_owner_in, metadata.get("ownerReferences") or ())),
-        tuple(escaped(str(each)) for each in metadata.get("finalizers") or ()),
-        bool(metadata.get("deletionTimestamp")),
-        _writer(location, plaintext),
-        ending,
-        not ending and (has_status or can_finish(*resource)),
-        _state(status),
-        creator,
-        declaring_tool(document.get("kind", ""), location.name, managers, annotations),
-        _revision(location, annotations, status),
-        creator if is_certain_creator(creator, managers) else "",
-        _latest_time(metadata),
+        uid=str(metadata.get("uid") or ""),
+        created_at=created,
+        labels=dict(metadata.get("labels") or {}),
+        owners=tuple(map(_document_owner, metadata.get("ownerReferences") or ())),
+        finalizers=tuple(escaped(str(each)) for each in metadata.get("finalizers") or ()),
+        has_deletion_timestamp=bool(metadata.get("deletionTimestamp")),
+        writer=_writer(location, plaintext),
+        final_state=final_state,
+        may_be_running=not final_state and (has_status or can_finish(*resource)),
+        state_selector=_state_selector(status),
+        creator=creator,
+        declared_by=declaring_tool(document.get("kind", ""), location.name, managers, annotations),
+        certificate_revision=_certificate_revision(location, annotations, status),
+        certain_creator=creator if is_certain_creator(creator, managers) else "",
+        last_written_at=_latest_time(metadata),
     )
 
 
@@ -314,18 +317,19 @@ def _managers_in(metadata: Mapping[str, Any]) -> list[FieldManager]:
     created = str(metadata.get("creationTimestamp") or "")
     return [
         FieldManager(
-            escaped(str(each.get("manager") or "")),
-            each.get("operation") == "Apply",
-            json.dumps(each.get("fieldsV1")).encode(),
-            # Whether it has not written since the object's creation.
-            "" < str(each.get("time") or "") <= created,
+            name=escaped(str(each.get("manager") or "")),
+            uses_server_side_apply=each.get("operation") == "Apply",
+            fields=json.dumps(each.get("fieldsV1")).encode(),
+            wrote_only_at_creation="" < str(each.get("time") or "") <= created,
         )
         for each in metadata.get("managedFields") or ()
         if not each.get("subresource")
     ]
 
 
-def _revision(location: Location, annotations: Mapping[str, str], status: Status) -> int:
+def _certificate_revision(
+    location: Location, annotations: Mapping[str, str], status: Status
+) -> int:
     """Return which issuance a Certificate has reached, or a CertificateRequest is for. Otherwise 0."""
     if location.group == "cert-manager.io":
         with suppress(*_MALFORMED, OverflowError):
@@ -335,7 +339,7 @@ def _revision(location: Location, annotations: Mapping[str, str], status: Status
     return 0
 
 
-def _owner_in(owner: Mapping[str, Any]) -> OwnerReference:
+def _document_owner(owner: Mapping[str, Any]) -> OwnerReference:
     version, kind, name, uid = (
         escaped(str(owner.get(each) or "")) for each in ("apiVersion", "kind", "name", "uid")
     )

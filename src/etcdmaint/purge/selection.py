@@ -1,11 +1,10 @@
 """Decides which stored objects `storage purge` selects, and which of them the API server writes again.
 
 A `Selection` has the conditions of the command's flags. A `PurgeFilter` applies it to values as they are read
-from etcd. To delete a Pod, or an object with finalizers, the API server first stores it once more, which needs
-room in a full etcd.
+from etcd, and counts why objects are left out, so that the command can explain a small or empty result.
 
-An object's *outline* is its metadata, the client that wrote it last (`writer`), the one that has created it
-(`creator`), and the word with which it has finished (`final_state`, such as Failed, or "").
+Each selected object becomes a `PurgeMatch`, which also knows what its deletion costs. To delete a Pod, or an
+object with finalizers, the API server first stores it once more, which needs room in a full etcd.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from datetime import UTC, datetime
 from functools import cache
 from typing import Any, Final
 
-from etcdmaint.compression.resources import Location
+from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import ValueContent
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.purge.field_selector import FieldCondition, has_fields
@@ -42,12 +41,18 @@ CONDITION_FLAGS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """The conditions that an object must meet. An empty condition selects all."""
+    """The conditions that an object must meet. An empty condition selects all.
+
+    They are checked in three places, by what they need to read. `selects` needs only the key and the metadata,
+    so it also works on a sample. `PurgeFilter` adds the checks that need the whole stored entry. Whatever needs
+    other objects, such as owners, is left to the filter's caller.
+    """
 
     older_than: float | None = None
     """The least age, in seconds. `PurgeFilter` also leaves out what was written within that time."""
     labels: tuple[Callable[[dict[str, str]], bool], ...] = ()
     writer: str = ""
+    """The client that wrote the object last."""
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
     """The API server's time, since its clock has set the objects' creation times."""
     namespaced: bool = True
@@ -60,8 +65,9 @@ class Selection:
     readable: bool = False
     """Only objects whose values can be read."""
     creator: str = ""
+    """The field manager that has created the object."""
     fields: tuple[FieldCondition, ...] = ()
-    """Conditions on the status. They need the whole object, and not only its outline."""
+    """Conditions on the status. They need the whole object, and not only its metadata."""
     disposable: bool = False
     """Only objects that are safe to delete. The caller must check that, by the module `disposable`."""
 
@@ -90,14 +96,14 @@ class Selection:
             or location.name in _DOTS
         ):
             return False
-        return (
-            deletion_metadata is not None or self.needs_only_keys
-        ) and not self.first_unmet_flag(location, deletion_metadata)
+        if deletion_metadata is None and not self.needs_only_keys:
+            return False
+        return not self.first_unmet_flag(location, deletion_metadata)
 
     def first_unmet_flag(
         self, location: Location, deletion_metadata: DeletionMetadata | None
     ) -> str:
-        """Return the first of the CONDITIONS that the object is known to fail, or ""."""
+        """Return the first of the CONDITION_FLAGS that the object is known to fail, or ""."""
         if not location.name.startswith(self.name_prefix):
             return "--name-prefix"
         if deletion_metadata is None:
@@ -166,9 +172,9 @@ class PurgeMatch:
     @property
     def is_rewritten_on_deletion(self) -> bool | None:
         """Whether its deletion writes it again; None if that is not known."""
-        if (outline := self.deletion_metadata) is None:
+        if (metadata := self.deletion_metadata) is None:
             return None
-        return _is_written(self.location, outline.has_deletion_timestamp, outline.finalizers)
+        return _is_written(self.location, metadata.has_deletion_timestamp, metadata.finalizers)
 
     @property
     def tombstone_bytes(self) -> int:
@@ -185,75 +191,84 @@ class PurgeMatch:
         return writes * entry_file_bytes(self.entry) + self.tombstone_bytes
 
 
+def _located(
+    entries: Iterable[KeyValue], keyspace: Keyspace
+) -> Iterator[tuple[KeyValue, Location]]:
+    """Yield each entry whose key is that of a Kubernetes object, with the parsed key.
+
+    This runs for millions of keys. Most have the resource and namespace of the key before, so only their names
+    are parsed.
+    """
+    location: Location | None = None
+    last_folder = b""
+    for entry in entries:
+        folder, _, name = entry.key.rpartition(b"/")
+        if location and location.namespace and name and folder == last_folder:
+            text = name.decode("utf-8", "surrogateescape")
+            location = Location(location.group, location.resource, location.namespace, text)
+        else:
+            location = keyspace.locate(entry.key)
+            last_folder = folder
+        if location:
+            yield entry, location
+
+
 @dataclass(slots=True)
 class PurgeFilter:
-    """Applies a selection to stored values, and counts those that it leaves out.
-
-    `encrypted` and `damaged` count the objects that cannot be read, so that it is not known whether they are
-    selected. `count_by_unmet_flag` counts the other objects that are left out, by the first of the
-    CONDITIONS that each fails. Of those, `written_since` counts the ones that are old enough, but may have been
-    written within
-    --older-than. `on_read` is called with every object, selected or not.
-    """
+    """Applies a selection to stored values, and counts those that it leaves out."""
 
     selection: Selection
     object_reader: ObjectReader
     encrypted: int = 0
+    """How many objects cannot be decrypted, so that it is not known whether they are selected."""
     damaged: int = 0
+    """How many cannot be read for another reason."""
     count_by_unmet_flag: Counter[str] = field(default_factory=Counter)
+    """The other objects that are left out, by the first of the CONDITION_FLAGS that each fails."""
     on_read: Callable[[Location, KeyValue, DeletionMetadata | None], None] | None = None
+    """Is called with every object, selected or not."""
     written_since: int = 0
-
-    def _may_be_in_use(self, entry: KeyValue, deletion_metadata: DeletionMetadata | None) -> bool:
-        """Whether an object may have been written within --older-than."""
-        age = self.selection.older_than
-        if age is None or deletion_metadata is None:
-            return False
-        return (
-            classify_last_write(entry, deletion_metadata, self.selection.now.timestamp() - age)
-            != WRITTEN_EARLIER
-        )
+    """How many of those that fail --older-than are old enough, but may have been written within that time."""
 
     def matches(self, entries: Iterable[KeyValue]) -> Iterator[PurgeMatch]:
         """Yield the selected objects. Raises KmsUnavailable."""
         key_conditions = Selection(
             namespaced=self.selection.namespaced, name_prefix=self.selection.name_prefix
         )
-        at: Location | None = None
-        last_folder = b""
-        keyspace = self.object_reader.keyspace
-        for entry in entries:
-            # This runs for millions of keys, and most are in the folder of the one before.
-            folder, _, name = entry.key.rpartition(b"/")
-            if at and at.namespace and name and folder == last_folder:
-                text = name.decode("utf-8", "surrogateescape")
-                at = Location(at.group, at.resource, at.namespace, text)
-            elif at := keyspace.locate(entry.key):
-                last_folder = folder
-                examine = self.object_reader.examiner_for(at.group, at.resource)
-            else:
-                continue
+        for entry, location in _located(entries, self.object_reader.keyspace):
+            examine = self.object_reader.examiner_for(location.group, location.resource)
             content = ValueContent.EMPTY
             plaintext = None
             if entry.value:
-                (content, _, _), plaintext, _ = examine(entry.value, entry.key)
-            outline = deletion_metadata_of(at, plaintext)
+                stored_format, plaintext, _ = examine(entry.value, entry.key)
+                content, _, _ = stored_format
+            metadata = deletion_metadata_of(location, plaintext)
             if self.on_read:
-                self.on_read(at, entry, outline)
-            if self.selection.selects(at, outline):
-                if not self.selection.has_fields(plaintext):
-                    self.count_by_unmet_flag["--field-selector"] += 1
-                elif self._may_be_in_use(entry, outline):
-                    self.count_by_unmet_flag["--older-than"] += 1
-                    self.written_since += 1
-                else:
-                    yield PurgeMatch(at, entry, plaintext, outline)
-            # The key would be selected, but the value cannot be read.
-            elif outline is None and key_conditions.selects(at, None):
-                # A wrong encryption key with the right name looks like damage, and counts as encrypted.
-                if content in (ValueContent.ENCRYPTED, ValueContent.UNDECRYPTABLE):
-                    self.encrypted += 1
-                else:
-                    self.damaged += 1
-            elif flag := self.selection.first_unmet_flag(at, outline):
-                self.count_by_unmet_flag[flag] += 1
+                self.on_read(location, entry, metadata)
+
+            if not self.selection.selects(location, metadata):
+                if metadata is None and key_conditions.selects(location, None):
+                    self._count_unreadable(content)
+                elif flag := self.selection.first_unmet_flag(location, metadata):
+                    self.count_by_unmet_flag[flag] += 1
+            elif not self.selection.has_fields(plaintext):
+                self.count_by_unmet_flag["--field-selector"] += 1
+            elif self._may_be_written_lately(entry, metadata):
+                self.count_by_unmet_flag["--older-than"] += 1
+                self.written_since += 1
+            else:
+                yield PurgeMatch(location, entry, plaintext, metadata)
+
+    def _count_unreadable(self, content: ValueContent) -> None:
+        # A wrong encryption key with the right name looks like damage, and counts as encrypted.
+        if content in (ValueContent.ENCRYPTED, ValueContent.UNDECRYPTABLE):
+            self.encrypted += 1
+        else:
+            self.damaged += 1
+
+    def _may_be_written_lately(self, entry: KeyValue, metadata: DeletionMetadata | None) -> bool:
+        """Whether an object may have been written within --older-than, as a Lease that is renewed."""
+        if self.selection.older_than is None or metadata is None:
+            return False
+        since = self.selection.now.timestamp() - self.selection.older_than
+        return classify_last_write(entry, metadata, since) != WRITTEN_EARLIER

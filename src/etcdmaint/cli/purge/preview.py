@@ -26,7 +26,7 @@ from etcdmaint.purge.last_write import CREATED_LATELY, NOT_DATED, UPDATED_LATELY
 from etcdmaint.purge.safety.disposable import RULE_BY_RESOURCE, SECRETS, ObjectionReason, Resource
 from etcdmaint.quantities import format_count, format_list
 
-# The keys are the age groups in the objects' descriptions. `AGES` in `etcdmaint.purge.count` has their bounds.
+# The keys are the age groups in the objects' descriptions. `count.AGE_LIMITS_SECONDS` has their bounds.
 _AGES: Final = {
     0: "under an hour",
     1: "of 1 to 24 hours",

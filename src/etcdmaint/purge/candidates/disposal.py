@@ -1,11 +1,13 @@
-"""Estimates from a sample what share of a group of objects is *disposable*, that is, safe to delete.
+"""Estimates from a sample what share of a group's bytes `storage purge --disposable` would delete.
 
-`diagnose` uses it to choose its advice. A purge does not: it checks every object. `disposable_share_by_lookups`
-looks up owners and dependents in a member. `disposable_share_by_references` does without those lookups.
+`diagnose` should not advise a purge that frees almost nothing, but has no time to check every object as the
+purge does. So it applies the purge's own rules to a sample, in which each object has the weight of the bytes
+that it represents. The rules (`why_it_stays`) return an objection for an object that is not safe to delete: it
+has not finished, for example, or its owner or a tool such as Helm would create it again.
 
-An *objection* says why an object is not disposable. A sampled object's *weight* is the bytes that it
-represents. A *creator* is the client that has created objects without a controller. Only it knows whether it
-would create them again, so a purge takes them only if `--creator` names it.
+There are two estimates. `disposable_share_by_lookups` reads owners and dependents from a running member.
+`disposable_share_by_references` cannot, as for a snapshot file, and makes assumptions about them. Both are for
+a deletion through the API server (`in_etcd=False`), where harmless finalizers are no obstacle.
 """
 
 from __future__ import annotations
@@ -61,8 +63,10 @@ class DisposableShare:
 
 
 def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
-    """Return the Certificates that `disposable_share_by_references` needs for these objects, and their
-    definition.
+    """Return what the caller should read for the `certificates` of `disposable_share_by_references`.
+
+    These are the Certificates that control sampled objects and, if there are any, their
+    CustomResourceDefinition.
     """
     controllers = (
         (each.location, each.deletion_metadata.controller)
@@ -72,13 +76,32 @@ def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
     certificates = {
         _certificate(at.namespace, owner)
         for at, owner in controllers
-        if owner and (owner.group, owner.kind) == CERTIFICATE
+        if owner and _is_certificate(owner)
     }
     return certificates | {_CERTIFICATES_DEFINITION} if certificates else certificates
 
 
 def _certificate(namespace: str, owner: OwnerReference) -> Location:
     return Location(owner.group, "certificates", namespace, owner.name)
+
+
+def _is_certificate(owner: OwnerReference) -> bool:
+    return (owner.group, owner.kind) == CERTIFICATE
+
+
+def _find_certificate(
+    location: Location, certificates: Mapping[Location, DeletionMetadata | None]
+) -> Ancestor | MissingOwner:
+    """Look up a Certificate among those that the caller has found. An unreadable one has the value None."""
+    if certificates.get(_CERTIFICATES_DEFINITION) is None:
+        # Without their definition here, the Certificates may be stored in another etcd.
+        return MissingOwner.UNKNOWN
+    if location not in certificates:
+        return MissingOwner.GONE
+    metadata = certificates[location]
+    if metadata is None:
+        return MissingOwner.UNKNOWN
+    return Ancestor(has_finished=False, certificate_revision=metadata.certificate_revision)
 
 
 def disposable_share_by_references(
@@ -88,25 +111,15 @@ def disposable_share_by_references(
 ) -> DisposableShare:
     """Estimate the disposable share without lookups. Each owner is assumed to exist, and to have finished.
 
-    Of the owners, only Certificates can be given: `certificates` has those of `certificates_of` that may exist,
-    with None for one that cannot be read. Without `releases`, each Helm release is assumed to be deployed.
+    cert-manager's Certificates are the exception, if the caller has read them into `certificates`: a
+    CertificateRequest is disposable once its Certificate has a later revision, which we cannot assume.
+    Without `releases`, each Helm release is assumed to be deployed.
     """
 
     def find(namespace: str, owner: OwnerReference) -> Ancestor | MissingOwner:
-        # Certificates matter because a CertificateRequest is disposable once its Certificate has a later
-        # revision.
-        if certificates is None or (owner.group, owner.kind) != CERTIFICATE:
-            return Ancestor(has_finished=True)
-        if certificates.get(_CERTIFICATES_DEFINITION) is None:
-            return MissingOwner.UNKNOWN  # As for a purge: another etcd may have them.
-        if (at := _certificate(namespace, owner)) not in certificates:
-            return MissingOwner.GONE
-        outline = certificates[at]
-        return (
-            Ancestor(False, certificate_revision=outline.certificate_revision)
-            if outline
-            else MissingOwner.UNKNOWN
-        )
+        if certificates is not None and _is_certificate(owner):
+            return _find_certificate(_certificate(namespace, owner), certificates)
+        return Ancestor(has_finished=True)
 
     creator = _creator_of_most(sample)
     objections = [
@@ -141,8 +154,11 @@ async def disposable_share_by_lookups(
         namespaced=bool(first.namespace),
         creator=_creator_of_most(sample),
     )
+    # First, ask for the objections that follow from the objects themselves and from their owners.
     objects = [(each.location, each.deletion_metadata) for each in sample]
     objections = await relatives.objections(objects, in_etcd=False)
+
+    # Second, give `relatives` the Helm revisions and possible dependents, and let it link them to their owners.
     read_releases = set[Location]()
     # Events own nothing. If every object stays anyway, its dependents do not matter.
     if resource != EVENTS and not all(objections):
@@ -155,14 +171,15 @@ async def disposable_share_by_lookups(
                     read_releases.add(release)
                 await _read_dependents(reader, relatives, keyspace, resource, namespace)
         relatives.link_indirect_dependents()
+
+    # Third, ask for the objections that follow from what was just read.
+    def objection_of_others(location: Location) -> Objection | None:
+        is_release_read = release_of(location) in read_releases
+        of_helm = relatives.helm_releases.objection(location) if is_release_read else None
+        return of_helm or relatives.objection_of_dependents(location)
+
     objections = [
-        objection
-        or (
-            relatives.helm_releases.objection(each.location)
-            if release_of(each.location) in read_releases
-            else None
-        )
-        or relatives.objection_of_dependents(each.location)
+        objection or objection_of_others(each.location)
         for each, objection in zip(sample, objections, strict=True)
     ]
     return _summarize(sample, objections, relatives.creator)
@@ -196,7 +213,13 @@ async def _read_range(
 
 
 def _creator_of_most(sample: Sequence[SampledObject]) -> str:
-    """Return the client that `--creator` would have to name to free over half of the bytes, or ""."""
+    """Return the client that `--creator` would have to name to free over half of the bytes, or "".
+
+    If an object has no controller, only the client that has created it knows whether it would do so again. So
+    the purge takes such an object only if `--creator` names that client. To find these objects, we ask the
+    rules without a creator. They check the creator last, so we pretend that all owners are gone, which needs no
+    lookup and keeps an owner's objection from coming first.
+    """
     weights = Counter[str]()
     for each in sample:
         objection = why_it_stays(
@@ -217,23 +240,20 @@ def _summarize(
 ) -> DisposableShare:
     """Add up the weights by objection. With a `creator`, only its objects count as disposable."""
     disposable_weight = 0.0
-    staying = Counter[Objection]()
-    certificates = Counter[str]()
+    weight_by_objection = Counter[Objection]()
+    weight_by_certificate = Counter[str]()
     for each, objection in zip(sample, objections, strict=True):
         if objection:
-            staying[objection] += round(each.weight)
+            weight_by_objection[objection] += round(each.weight)
         elif each.deletion_metadata and creator in ("", each.deletion_metadata.creator):
             disposable_weight += each.weight
-            if (owner := each.deletion_metadata.controller) and (
-                owner.group,
-                owner.kind,
-            ) == CERTIFICATE:
-                certificates[escaped(f"{each.location.namespace}/{owner.name}")] += round(
-                    each.weight
-                )
+            owner = each.deletion_metadata.controller
+            if owner and _is_certificate(owner):
+                name = escaped(f"{each.location.namespace}/{owner.name}")
+                weight_by_certificate[name] += round(each.weight)
     percent = int(100 * disposable_weight / sum(each.weight for each in sample))
-    objection = max(staying, key=staying.__getitem__, default=None)
-    return DisposableShare(percent, creator, objection, _dominant_names(certificates))
+    objection = max(weight_by_objection, key=weight_by_objection.__getitem__, default=None)
+    return DisposableShare(percent, creator, objection, _dominant_names(weight_by_certificate))
 
 
 def _dominant_names(weights: Counter[str]) -> tuple[str, ...]:

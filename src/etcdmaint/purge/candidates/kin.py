@@ -1,9 +1,10 @@
-"""Finds the subgroup of a resource's objects that has most of its bytes, for `diagnose` to name. Pure.
+"""Finds what most bytes of a large resource have in common, from a sample of its objects. Does no I/O.
 
-A *subgroup* shares an owner, a finished phase, or the beginning of a name, such as "failed pods of
-Deployment/web". It is defined by a `Selection`, so a purge with that selection deletes the group that was
-named. The class `Subgroup` is such a subgroup. An object's `deletion_metadata.final_state` is the word with
-which it has finished, such as Failed, or "".
+To say that Pods fill etcd helps little, since nobody can delete all Pods. So `diagnose` names a subgroup that
+shares an owner, a finished phase or the beginning of a name, such as "failed pods of Deployment/web".
+
+It may then advise a purge of that subgroup. So the subgroup's share is measured with the same `Selection` that
+the purge would use, and the purge deletes the objects that were named.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import Final, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from etcdmaint.compression.resources import Location
 from etcdmaint.purge.outline import DeletionMetadata
@@ -25,7 +26,11 @@ _K = TypeVar("_K", bound=Hashable)
 # Fewer objects are no group, and may be alike by chance.
 _MIN_OBJECTS: Final = 8
 _END_OF_WORD: Final = re.compile(r"[-.:]")
-_HELM: Final = "Helm release "
+# `attribution_of` gives a Secret of Helm the owner "Helm release NAME", by the Secret's name.
+_HELM_OWNER_PREFIX: Final = "Helm release "
+_MAX_NAME_LENGTH: Final = 253
+# A longer name prefix is preferred while it keeps this share of the heaviest prefix's weight.
+_MIN_SHARE_OF_BEST_PREFIX: Final = 0.9
 # Any client of etcd can store a name with a comma, which would change the meaning of a selector.
 _LABEL_VALUE: Final = re.compile(r"[A-Za-z0-9][\w.-]{0,62}", re.ASCII)
 
@@ -45,26 +50,24 @@ class SampledObject:
 
     @property
     def owner(self) -> str:
-        """Its controller as KIND/NAME, or its Helm release; "" if it has none."""
+        """Its Helm release, or else its topmost known controller as KIND/NAME; "" if it has none."""
         names = self.deletion_metadata.owner_names if self.deletion_metadata else ()
         return attribution_of(None, self.location).owner or next(iter(names), "")
 
     @property
     def owner_api_group(self) -> str:
         """The API group of its own controller."""
-        return (
-            owner.group
-            if self.deletion_metadata and (owner := self.deletion_metadata.controller)
-            else ""
-        )
+        controller = self.deletion_metadata.controller if self.deletion_metadata else None
+        return controller.group if controller else ""
 
 
 @dataclass(frozen=True, slots=True)
 class Subgroup:
     """A subgroup that has so many `percent` of a sample's bytes. What its objects do not share is empty.
 
-    `finished_phases` are the words with which they have finished. `name_prefix` begins their names.
-    `owner_api_group` is the API group of most of their controllers.
+    `finished_phases` are the states in which they have finished, such as Failed. `name_prefix` begins their
+    names. `writer` is the client that wrote them last. `owner_api_group` is the API group of most of their
+    controllers.
     """
 
     percent: int
@@ -82,7 +85,7 @@ class Subgroup:
         An owner replaces the `name_prefix`, because another owner's objects may have the same one. A
         Helm release is no ownerReference, so there the `name_prefix` stays.
         """
-        owner = "" if self.owner.startswith(_HELM) else self.owner
+        owner = "" if self.owner.startswith(_HELM_OWNER_PREFIX) else self.owner
         return Selection(
             writer=self.writer,
             finished=bool(self.finished_phases),
@@ -93,21 +96,18 @@ class Subgroup:
     @property
     def helm_release(self) -> str:
         """The release whose revisions they are, as their label `name` has it."""
-        name = self.owner.removeprefix(_HELM)
+        name = self.owner.removeprefix(_HELM_OWNER_PREFIX)
         return name if name != self.owner and _LABEL_VALUE.fullmatch(name) else ""
 
     def describe(self, objects: str) -> str:
         """Describe what the sample has shown, such as `failed pods of Deployment/web`."""
         named = f" named {self.name_prefix}*" if self.name_prefix else ""
         whose = f" of {self.owner}" if self.owner else named
-        ended = (
-            "failed "
-            if self.finished_phases == ("Failed",)
-            else "finished "
-            if self.finished_phases
-            else ""
-        )
-        return f"{ended}{objects}{whose}"
+        if self.finished_phases == ("Failed",):
+            return f"failed {objects}{whose}"
+        if self.finished_phases:
+            return f"finished {objects}{whose}"
+        return f"{objects}{whose}"
 
 
 def largest_subgroup(
@@ -123,49 +123,56 @@ def largest_subgroup(
     then narrows by owner, namespace and name prefix, each only where that keeps over half.
     """
     half = _weight(objects) / 2
-    only_finished = Selection(finished=True)
-    # Any phase, even the empty one, makes the selection take finished objects. The real ones are set below.
-    group = (
-        Subgroup(0, finished_phases=("",))
-        if _weight(filter_by_selection(objects, only_finished)) > half
-        else Subgroup(0, writer=writer)
-    )
-    members = filter_by_selection(objects, group.selection)
-    if by_name:
-        owner = _dominant_name(members, half, lambda each: each.owner)
-        members = [each for each in members if owner in ("", each.owner)]
-        namespace = _dominant_name(members, half, lambda each: each.location.namespace)
-        members = [each for each in members if namespace in ("", each.location.namespace)]
-        group = replace(group, owner=owner, name_prefix=escaped(_common_name_prefix(members, half)))
-        in_namespace = (each for each in objects if namespace in ("", each.location.namespace))
-        members = filter_by_selection(in_namespace, group.selection)
-    is_group = (group.owner or group.name_prefix or group.finished_phases) and _weight(
-        members
-    ) > half
-    if not is_group or len({each.location for each in members}) < min_objects:
+    are_finished = _weight(filter_by_selection(objects, Selection(finished=True))) > half
+    shared_writer = "" if are_finished else writer
+    broad_selection = Selection(finished=are_finished, writer=shared_writer)
+    candidates = filter_by_selection(objects, broad_selection)
+    shared = _shared_names(candidates, half) if by_name else _SharedNames()
+    if not (are_finished or shared.owner or shared.name_prefix):
         return None
+
+    # Measure what a purge would take, which may differ from the objects that had these names in common.
+    group = Subgroup(
+        percent=0, owner=shared.owner, name_prefix=shared.name_prefix, writer=shared_writer
+    )
+    in_namespace = (each for each in objects if shared.namespace in ("", each.location.namespace))
+    members = filter_by_selection(in_namespace, replace(group.selection, finished=are_finished))
+    weight = _weight(members)
+    if weight <= half or len({each.location for each in members}) < min_objects:
+        return None
+
     namespaces = {each.location.namespace for each in members}
-    endings = {
-        each.deletion_metadata.final_state
-        for each in members
-        if each.deletion_metadata and group.finished_phases
-    }
+    phases = {each.deletion_metadata.final_state for each in members if each.deletion_metadata}
     return replace(
         group,
-        # 100 * the subgroup's weight / the whole weight.
-        percent=int(50 * _weight(members) / half),
-        finished_phases=tuple(sorted(endings)),
+        percent=int(100 * weight / _weight(objects)),
+        finished_phases=tuple(sorted(phases)) if are_finished else (),
         namespace=escaped(namespaces.pop()) if len(namespaces) == 1 else "",
-        owner_api_group=_dominant_name(
-            members, _weight(members) / 2, lambda each: each.owner_api_group
-        ),
+        owner_api_group=_dominant_name(members, weight / 2, lambda each: each.owner_api_group),
     )
+
+
+class _SharedNames(NamedTuple):
+    owner: str = ""
+    namespace: str = ""
+    name_prefix: str = ""
+
+
+def _shared_names(objects: Sequence[SampledObject], min_weight: float) -> _SharedNames:
+    """Narrow by owner, namespace and name prefix in turn, each only if that keeps over `min_weight`."""
+    owner = _dominant_name(objects, min_weight, lambda each: each.owner)
+    of_owner = [each for each in objects if owner in ("", each.owner)]
+    namespace = _dominant_name(of_owner, min_weight, lambda each: each.location.namespace)
+    in_namespace = [each for each in of_owner if namespace in ("", each.location.namespace)]
+    # The prefix will be printed, so unprintable characters are escaped.
+    return _SharedNames(owner, namespace, escaped(_common_name_prefix(in_namespace, min_weight)))
 
 
 def filter_by_selection(
     objects: Iterable[SampledObject], selection: Selection
 ) -> list[SampledObject]:
     """Return the objects that a purge with this selection takes."""
+    # A selection rejects objects of the wrong scope. We do not know the resource's scope, so we accept both.
     by_scope = {each: replace(selection, namespaced=each) for each in (False, True)}
     return [
         each
@@ -190,22 +197,28 @@ def _weights(
 
 
 def _dominant_name(
-    objects: Iterable[SampledObject], least: float, name: Callable[[SampledObject], str]
+    objects: Iterable[SampledObject], min_weight: float, name: Callable[[SampledObject], str]
 ) -> str:
-    """Return the `name` whose objects weigh more than `least`, or ""."""
+    """Return the `name` whose objects weigh more than `min_weight`, or ""."""
     weights = _weights(objects, lambda each: [name(each)])
-    return next((each for each, weight in weights.items() if weight > least), "")
+    return next((each for each, weight in weights.items() if weight > min_weight), "")
 
 
-def _common_name_prefix(objects: Sequence[SampledObject], least: float) -> str:
-    """Return the longest prefix of whole words with over `least`, and 90 % of the best one's weight."""
+def _common_name_prefix(objects: Sequence[SampledObject], min_weight: float) -> str:
+    """Return the longest prefix of whole words whose objects weigh more than `min_weight`, or "".
+
+    It must keep nearly all the weight of the heaviest prefix. If "ci-" has 80 and "ci-build-" has 75, the
+    longer one is taken. If "ci-build-" has only 60, the result is "ci-".
+    """
 
     def beginnings(each: SampledObject) -> Iterable[str]:
         return (
             each.location.name[: end.end()]
-            for end in _END_OF_WORD.finditer(each.location.name[:253])
+            for end in _END_OF_WORD.finditer(each.location.name[:_MAX_NAME_LENGTH])
         )
 
     weights = _weights(objects, beginnings)
-    least = max(least, 0.9 * max(weights.values(), default=0))
-    return max((name for name, weight in weights.items() if weight > least), key=len, default="")
+    min_weight = max(min_weight, _MIN_SHARE_OF_BEST_PREFIX * max(weights.values(), default=0))
+    return max(
+        (name for name, weight in weights.items() if weight > min_weight), key=len, default=""
+    )

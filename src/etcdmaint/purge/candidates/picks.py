@@ -1,12 +1,11 @@
-"""Keeps up to about a hundred of the values that `diagnose` reads, and finds out what a purge would take.
+"""Keeps a sample of about a hundred stored values, to tell what a large resource consists of.
 
-A *pick* is a kept value. Values are picked at even steps of bytes, so a large value is picked more often than a
-small one. `diagnose` fills `ValueSample` while it reads a member or a file. It then asks what the objects of
-a large resource have in common, such as an owner.
+`diagnose` reads far more values than it can keep or decode. So it passes them to `ValueSample.add`, which picks
+one at each even step of bytes. A large value is picked more often than a small one, so a share of the picks'
+weight is also a share of etcd's bytes.
 
-A `Subgroup` is such a *subgroup*: objects that share an owner, a finished phase or a name prefix. A
-*keyspace* is the keys of one Kubernetes cluster. An etcd may store several, and `keyspace.owner(key)` returns
-the one with a key.
+Afterwards, the other methods decode the picks of one resource, and answer what the advice depends on: what most
+of the objects share, such as an owner or a name prefix (a `Subgroup`), and what a purge of them would take.
 """
 
 from __future__ import annotations
@@ -48,7 +47,11 @@ class SampledValue(NamedTuple):
 
 
 class ValueSample:
-    """A sample of the values in a store that has `in_use` bytes: one for each hundredth of them."""
+    """A sample of the values in a store that has `in_use` bytes: one for each hundredth of them.
+
+    Call `add` with all values first. If a member can be asked, call `look_up_controllers` next, because its
+    result changes which objects the other methods count as finished.
+    """
 
     def __init__(self, in_use: int, object_reader: ObjectReader) -> None:
         self.is_from_few_key_ranges = False
@@ -63,15 +66,15 @@ class ValueSample:
 
     def add(self, entries: Iterable[KeyValue], values: int = 1) -> None:
         """Keep each entry that completes a step of bytes. An entry represents so many `values` of its size."""
-        passed = self._bytes_since_pick
-        step = self._step_bytes
+        bytes_since_pick = self._bytes_since_pick
+        step_bytes = self._step_bytes
         for entry in entries:
-            # `entry[1]` is the value. With steps of 1 MB, a value of 3 MB gets the weight 3, and every tenth
-            # value of 100 kB gets the weight 1.
-            if (passed := passed + values * len(entry[1])) >= step:
-                self._weighted_entries.append((entry, passed // step))
-                passed %= step
-        self._bytes_since_pick = passed
+            # With steps of 1 MB, a value of 3 MB gets the weight 3, and every tenth one of 100 kB the weight 1.
+            bytes_since_pick += values * len(entry.value)
+            if bytes_since_pick >= step_bytes:
+                self._weighted_entries.append((entry, bytes_since_pick // step_bytes))
+                bytes_since_pick %= step_bytes
+        self._bytes_since_pick = bytes_since_pick
 
     def values_of_resource(self, resource: str, namespace: str = "") -> list[SampledValue]:
         """Return the picks of a resource, in one namespace or in all."""
@@ -94,18 +97,18 @@ class ValueSample:
         The `writer` narrows only Events and custom resources. Other objects are written by several parts of
         Kubernetes, one after another.
         """
-        objects = self._traits(resource, namespace)
+        objects = self._decoded_objects(resource, namespace)
         resources = ((each.location.group, each.location.resource) for each in objects)
         has_one_writer = all(each == ("", "events") or is_custom(*each) for each in resources)
         return largest_subgroup(objects, writer=writer if has_one_writer else "")
 
     def workflow_runs(self, resource: str, namespace: str) -> WorkflowRuns | None:
         """Return the workflow runs that most bytes of a resource are, or belong to. Raises KmsUnavailable."""
-        return runs_behind(self._traits(resource, namespace))
+        return runs_behind(self._decoded_objects(resource, namespace))
 
     def selected(self, resource: str, namespace: str, selection: Selection) -> list[SampledObject]:
         """Return the picks that a purge with this selection would consider. Raises KmsUnavailable."""
-        return filter_by_selection(self._traits(resource, namespace), selection)
+        return filter_by_selection(self._decoded_objects(resource, namespace), selection)
 
     def object_reader_for(self, resource: str) -> ObjectReader:
         """Return the reader of the cluster that has a picked resource."""
@@ -116,7 +119,7 @@ class ValueSample:
 
         Without a subgroup, all of the resource counts. Raises KmsUnavailable.
         """
-        objects = self._traits(resource, "")
+        objects = self._decoded_objects(resource, "")
         objects = filter_by_selection(objects, subgroup.selection) if subgroup else objects
         blocked = (
             each.weight
@@ -131,10 +134,12 @@ class ValueSample:
         `storage purge --finished` leaves those objects, so later answers of this class do not count them as
         finished. Raises EtcdError and KmsUnavailable.
         """
-        outlines = ((each.location, each.deletion_metadata) for each in self._traits(resource, ""))
-        if finished := [
-            (at, outline) for at, outline in outlines if outline and outline.final_state
-        ]:
+        finished = [
+            (each.location, each.deletion_metadata)
+            for each in self._decoded_objects(resource, "")
+            if each.deletion_metadata and each.deletion_metadata.final_state
+        ]
+        if finished:
             custom_resources = CustomResources(
                 partial(member.range, serializable=True), self.object_reader_for(resource)
             )
@@ -151,9 +156,13 @@ class ValueSample:
     ) -> Subgroup | None:
         """Correct a subgroup's share by the number of keys with its name prefix, which `count_keys` gives.
 
-        Picks from a few ranges of keys can share a prefix by chance. If the subgroup has no prefix, or does not
-        keep over half, return the subgroup of the finished objects, or None. Raises EtcdError and
-        KmsUnavailable.
+        Picks from a few ranges of keys can share a prefix by chance. So we trust them only for what share of
+        the prefix belongs to the subgroup, and ask etcd what share of the resource has the prefix. For example,
+        the subgroup has 72 % of the picks and its prefix 90 %, so it is 80 % of the prefix. If etcd counts 70 %
+        of the keys with that prefix, the subgroup has 80 % of 70 %, or 56 %.
+
+        If the subgroup has no prefix, or does not keep over half, return the subgroup of the finished objects,
+        or None. Raises EtcdError and KmsUnavailable.
         """
         picks = self.values_of_resource(resource, namespace)
         with_prefix = [
@@ -165,18 +174,17 @@ class ValueSample:
         if subgroup.name_prefix and with_prefix:
             total_weight = sum(pick.weight for pick in picks)
             prefix_weight = sum(pick.weight for pick in with_prefix)
-            # Example: the subgroup has 72 % of the picks, and its prefix 90 %. So 80 % of the keys with that
-            # prefix belong to it. If those are 70 % of all keys, the subgroup has 56 %.
             percent_of_prefix = min(subgroup.percent * total_weight / prefix_weight, 100)
-            prefix_share = await self._share_of_keys(
+            prefix_share = await self._share_with_prefix(
                 count_keys, subgroup, with_prefix, total_weight
             )
-            if (percent := int(percent_of_prefix * prefix_share)) > 50:
+            percent = int(percent_of_prefix * prefix_share)
+            if percent > 50:
                 return replace(subgroup, percent=percent)
-        finished = largest_subgroup(self._traits(resource, namespace), by_name=False)
-        return finished and replace(finished, namespace="")
+        finished = largest_subgroup(self._decoded_objects(resource, namespace), by_name=False)
+        return replace(finished, namespace="") if finished else None
 
-    async def _share_of_keys(
+    async def _share_with_prefix(
         self,
         count_keys: Callable[[bytes], Awaitable[int]],
         subgroup: Subgroup,
@@ -190,15 +198,16 @@ class ValueSample:
         folder = entries[0].key.rpartition(b"/")[0] + b"/"
         prefix_keys = await count_keys(folder + subgroup.name_prefix.encode())
         if subgroup.namespace:
-            # Compare with the bytes of all picks, in values of the subgroup's size. Picks favor large values,
-            # which the harmonic mean undoes.
-            mean_size = harmonic_mean([len(entry.value) for entry in entries])
-            all_keys = self._step_bytes * total_weight / mean_size
+            # The prefix is only in this namespace, so compare it with the resource's bytes in all that were
+            # sampled: 1,000 keys of 10 kB are half of 20 MB, which would be 2,000 such keys.
+            resource_bytes = self._step_bytes * total_weight
+            all_keys = resource_bytes / _mean_value_bytes(entries)
         else:
+            # The prefix is in several namespaces or in none, so the share within this folder stands for all.
             all_keys = await count_keys(folder)
         return min(prefix_keys / max(all_keys, 1), 1)
 
-    def _traits(self, resource: str, namespace: str) -> list[SampledObject]:
+    def _decoded_objects(self, resource: str, namespace: str) -> list[SampledObject]:
         """Decode the picks of a resource."""
         return [
             SampledObject(
@@ -209,3 +218,12 @@ class ValueSample:
             )
             for pick in self.values_of_resource(resource, namespace)
         ]
+
+
+def _mean_value_bytes(picked: Iterable[KeyValue]) -> float:
+    """Estimate the mean size of the values from which these were picked.
+
+    Picks favor large values, which the harmonic mean undoes. Equally many values of 1 kB and 9 kB are picked in
+    the ratio 1 to 9. The plain mean of those picks is 8.2 kB, and their harmonic mean is the true 5 kB.
+    """
+    return harmonic_mean([len(entry.value) for entry in picked])

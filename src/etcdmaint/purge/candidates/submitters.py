@@ -1,12 +1,12 @@
-"""Finds out who submits the workflow runs of Argo or Tekton, from a sample of runs or of what they own. Pure.
+"""Finds out who submits the workflow runs of Argo or Tekton that fill etcd. Does no I/O.
 
-Their controller writes each run last, and creates its Pods, so it looks like the writer that fills etcd. But it
-only runs what a *submitter* asks for: a schedule, a trigger or a client. `diagnose` names that one instead.
-This chooses only the advice: a label can be copied, so it never decides what a purge takes.
+The engine's controller writes each run last, and creates its Pods, so it looks like the cause. But it only runs
+what a schedule, a trigger or a client has submitted, so `diagnose` names that submitter instead. This chooses
+only the advice: a label can be copied, so it never decides what a purge takes.
 
-A *runaway* is a single unfinished run that by itself makes up a large part of the sample. An
-`DeletionMetadata` has the facts that were read from a stored object. Its `certain_creator` is the field manager
-that has created it, or "" unless that is sure.
+`runs_behind` draws a sample of objects, and follows each to its topmost run, such as from a Pod to its TaskRun
+and on to the PipelineRun. `_submitter_of` reads the submitter from that run's metadata (`DeletionMetadata`,
+which a purge reads too). `WorkflowRuns` then says on what most of the sample agree.
 
 Sources: workflow/common/convert.go, workflow/cron, workflow/creator and workflow/util in argo-workflows
 f016ad89; pkg/resources/create.go in tektoncd/triggers 08890297; the triggers of Argo Events.
@@ -26,7 +26,7 @@ from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.objects.finished import PODS
 from etcdmaint.objects.labels import is_label_value
 from etcdmaint.purge.candidates.kin import SampledObject
-from etcdmaint.purge.outline import DeletionMetadata
+from etcdmaint.purge.outline import DeletionMetadata, OwnerReference
 from etcdmaint.purge.safety.deletable import EVENTS
 from etcdmaint.purge.safety.disposable import (
     KIND_BY_RESOURCE,
@@ -40,7 +40,7 @@ MAX_OWNER_DEPTH: Final = 3
 """How many owners are read above an object: a TaskRun, its PipelineRun, and one that has started that."""
 # The sample is small, because each of its objects may cost a read of a large owner.
 _SAMPLE_SIZE: Final = 31
-# A run is itself the cause if it was drawn so often. At most six runs can be, in a sample of 31.
+# An unfinished run that is drawn so often is itself the cause, a runaway. A sample of 31 has at most six.
 _MIN_RUNAWAY_DRAWS: Final = 5
 # It must also have so many objects or writes. A short watch sees few runs of any flood, but each only rarely.
 _MIN_RUNAWAY_OBJECTS: Final = 8
@@ -61,26 +61,25 @@ ARGO: Final = WorkflowEngine("Argo", ("workflow-controller", "argoexec"))
 TEKTON: Final = WorkflowEngine("Tekton", ("controller", "resolvers", "watcher"))
 _ENGINES: Final = {"argoproj.io": ARGO, "tekton.dev": TEKTON}
 # The resources of workflow runs, by API group and kind.
-# `row.creation_starts_work` marks kinds whose creation starts work.
-_RUNS: Final = {
+_RUN_RESOURCES: Final = {
     (resource[0], KIND_BY_RESOURCE[resource]): resource
     for resource, row in RULE_BY_RESOURCE.items()
     if row.creation_starts_work and row.group in _ENGINES
 }
 _NODE_AGENTS: Final = ("kubelet", "k3s")
 # The label that each kind of trigger puts on the runs that it creates.
-_TRIGGERS: Final = {
+_TRIGGER_KIND_BY_LABEL: Final = {
     "events.argoproj.io/sensor": "Sensor",
     "workflows.argoproj.io/workflow-event-binding": "WorkflowEventBinding",
     "triggers.tekton.dev/eventlistener": "EventListener",
 }
-_USERS: Final = (
+_USER_LABELS: Final = (
     "workflows.argoproj.io/creator-preferred-username",
     "workflows.argoproj.io/creator",
 )
 # The accounts of Argo's server in its manifests and in its chart. With --auth-mode=server, it records itself.
-_SERVERS: Final = ("argo-server", "argo-workflows-server")
-_RESUBMITTED: Final = "workflows.argoproj.io/resubmitted-from-workflow"
+_ARGO_SERVER_ACCOUNTS: Final = ("argo-server", "argo-workflows-server")
+_RESUBMITTED_LABEL: Final = "workflows.argoproj.io/resubmitted-from-workflow"
 
 
 class Submitter(NamedTuple):
@@ -101,18 +100,21 @@ class Submitter(NamedTuple):
     @property
     def is_via_argo_server(self) -> bool:
         """Whether Argo's server has recorded itself instead of its client."""
-        return self.user.endswith(_SERVERS)
+        return self.user.endswith(_ARGO_SERVER_ACCOUNTS)
 
 
 @dataclass(frozen=True, slots=True)
 class WorkflowRuns:
     """A sample of the workflow runs behind a group of objects. Each entry represents an equal share of bytes.
 
-    An entry is the run's submitter, or the Location of a run that still has to be read.
     `drawn_from_count` counts the objects or writes from which the sample was drawn.
 
-    This class reads nothing. Its caller reads the `unread_runs` runs, and passes them to
-    `with_owners`. That can leave new unread runs, one owner further up.
+    An entry is the run's `Submitter`, or the `Location` of a run that has yet to be read from etcd. This class
+    reads nothing, so its caller repeats the following up to MAX_OWNER_DEPTH times, once for each level of
+    owners:
+
+        metadata_by_location = ...  # Read `runs.unread_runs` from etcd.
+        runs = runs.with_owners(metadata_by_location)
     """
 
     engine: WorkflowEngine
@@ -171,7 +173,7 @@ class WorkflowRuns:
 
 def is_workflow_run(group: str, kind: str) -> bool:
     """Whether an object of this kind is a run of Argo or Tekton."""
-    return (group, kind) in _RUNS
+    return (group, kind) in _RUN_RESOURCES
 
 
 def runs_behind(objects: Sequence[SampledObject]) -> WorkflowRuns | None:
@@ -208,11 +210,14 @@ def runs_written_by(objects: Sequence[SampledObject], writer: str) -> WorkflowRu
     runs = runs_behind(objects)
     if runs is None or runs.engine.has_part_in_runs(writer):
         return runs
-    are_many = len({each.location for each in objects}) > 1 and not runs.runaway_runs
-    creators = {
-        each.deletion_metadata.certain_creator for each in objects if each.deletion_metadata
-    }
-    return runs if are_many and writer in creators else None
+    # A client that writes to only one run, or mostly to a few, is changing runs rather than submitting them.
+    writes_many_runs = len({each.location for each in objects}) > 1 and not runs.runaway_runs
+    has_created_a_run = any(
+        each.deletion_metadata.certain_creator == writer
+        for each in objects
+        if each.deletion_metadata
+    )
+    return runs if writes_many_runs and has_created_a_run else None
 
 
 def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
@@ -222,7 +227,7 @@ def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
     """
     if resource in (PODS, EVENTS):
         return WorkflowRuns(ARGO) if writer == ARGO.managers[0] else None
-    engine = _ENGINES[resource[0]] if resource in _RUNS.values() else None
+    engine = _ENGINES[resource[0]] if resource in _RUN_RESOURCES.values() else None
     if engine is None or writer not in engine.managers:
         return None
     return WorkflowRuns(engine, (Submitter(resource_display_name(*resource)),))
@@ -230,7 +235,7 @@ def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
 
 def _engine_of(each: SampledObject) -> WorkflowEngine | None:
     """Return the engine of an object that is a run, or whose controller is one."""
-    if (each.location.group, each.location.resource) in _RUNS.values():
+    if (each.location.group, each.location.resource) in _RUN_RESOURCES.values():
         return _ENGINES[each.location.group]
     run = _run_above(each.location, each.deletion_metadata) if each.deletion_metadata else None
     return _ENGINES[run.group] if run else None
@@ -239,7 +244,7 @@ def _engine_of(each: SampledObject) -> WorkflowEngine | None:
 def _run_above(location: Location, deletion_metadata: DeletionMetadata) -> Location | None:
     """Return the run that controls an object, or None."""
     owner = deletion_metadata.controller
-    if owner and (resource := _RUNS.get((owner.group, owner.kind))):
+    if owner and (resource := _RUN_RESOURCES.get((owner.group, owner.kind))):
         return Location(*resource, location.namespace, owner.name)
     return None
 
@@ -254,38 +259,44 @@ def _submitter_or_owner(
 
 
 def _submitter_of(location: Location, run: DeletionMetadata) -> Submitter:
-    """Return who has submitted a run: by its owner, by a trigger's label, or else its creator."""
-    controller = _ENGINES[location.group].managers[0]
-    # `final_state` is set once the run has finished.
-    run_name = (
-        ""
-        if run.final_state
-        else f"{KIND_BY_RESOURCE[location.group, location.resource]}/{escaped(location.name)}"
+    """Return who has submitted a run. The first sign that applies wins: its owner, a trigger, or a client."""
+    engine_controller = _ENGINES[location.group].managers[0]
+    run_kind = KIND_BY_RESOURCE[location.group, location.resource]
+    # A creator with the controller's name cannot be distinguished from the controller's own work.
+    creating_client = "" if run.certain_creator == engine_controller else run.certain_creator
+    submitter = Submitter(
+        resource=resource_display_name(location.group, location.resource),
+        manager=creating_client,
+        run="" if run.final_state else f"{run_kind}/{escaped(location.name)}",
     )
-    submitter = Submitter(resource_display_name(location.group, location.resource), run=run_name)
-    # A run whose creator has the controller's name cannot be distinguished from the controller's own work.
-    if run.certain_creator != controller:
-        submitter = submitter._replace(manager=run.certain_creator)
     labels = {
         label: value for label, value in run.labels.items() if is_label_value(value) and value
     }
-    users = (f"{label}={labels[label]}" for label in _USERS if label in labels)
-    client = submitter._replace(user=next(users, ""))
-    # `argo resubmit` copies the owners and the labels of the first run.
-    if _RESUBMITTED in labels:
-        return client
+    user = next((f"{label}={labels[label]}" for label in _USER_LABELS if label in labels), "")
+
+    # `argo resubmit` copies the owners and the labels of the first run, so neither shows this one's submitter.
+    if _RESUBMITTED_LABEL in labels:
+        return submitter._replace(user=user)
     owner = run.controller
-    if owner and owner.kind == "CronWorkflow":
-        # Blame the schedule only if no other client is known to have created the run.
-        if not submitter.manager and _is_scheduled(location.name, owner.name):
-            return submitter._replace(kind=owner.kind, name=owner.name, manager=controller)
-    # Any other custom resource counts if it controls the run, or is one of the kinds known as SCHEDULES.
-    elif owner and owner.is_custom and (owner.is_controller or owner[:2] in SCHEDULING_CONTROLLERS):
+    if (
+        owner
+        and owner.kind == "CronWorkflow"
+        and not creating_client
+        and _is_scheduled(location.name, owner.name)
+    ):
+        return submitter._replace(kind=owner.kind, name=owner.name, manager=engine_controller)
+    if owner and owner.kind != "CronWorkflow" and _creates_runs(owner):
         return submitter._replace(kind=owner.kind, name=owner.name)
-    for label, kind in _TRIGGERS.items():
+    for label, kind in _TRIGGER_KIND_BY_LABEL.items():
         if label in labels:
             return submitter._replace(kind=kind, name=labels[label])
-    return client
+    return submitter._replace(user=user)
+
+
+def _creates_runs(owner: OwnerReference) -> bool:
+    """Whether a run's owner is a custom resource that controls it, or that is known to create by a schedule."""
+    is_schedule = (owner.group, owner.kind) in SCHEDULING_CONTROLLERS
+    return owner.is_custom and (owner.is_controller or is_schedule)
 
 
 def _is_scheduled(name: str, schedule: str) -> bool:

@@ -1,12 +1,11 @@
-"""Finds the resources of a store for `live_sample`, each with its number of keys and its first values.
+"""Finds which resources an etcd stores, each with its number of keys and its first values.
 
-etcd counts all keys that a request could return. So the keyspace is cut into narrow ranges, which are searched
-independently: one up to each built-in resource. The keys of other applications (*foreign* keys) are grouped by
-their top-level folder.
+etcd cannot list prefixes. To find the next resource, one has to ask for the first key after the previous one.
+But etcd counts all keys in the range of a request, even with a limit of 1, so a wide range is slow in a large
+store. This file therefore cuts the keys into narrow ranges, and searches those concurrently.
 
-The *root* is the prefix of Kubernetes' keys, such as `/registry/`. *Tenants* are other clusters in the same
-etcd, each with its own root. A key's *owner* is the keyspace of the cluster that it belongs to, or else the
-main one.
+Kubernetes' keys lie below a root, such as /registry/. Other clusters in the same etcd (tenants) have roots of
+their own. All remaining keys are foreign: they belong to other applications, and are grouped by top folder.
 """
 
 from __future__ import annotations
@@ -27,11 +26,18 @@ from etcdmaint.storage.scan import Span
 
 FOLDERS: Final = 50
 """So many top-level folders of other applications are sampled separately, and as many below them."""
+_LOWEST_KEY: Final = b"\0"
+# As the end of a range, etcd reads this same byte as "up to the last key".
 _NO_END: Final = b"\0"
+# Two names count as close neighbors if so many of their first letters are equal.
+_NEIGHBOR_LETTERS: Final = 2
 
 
 class ResourceFinder:
-    """Adds to `found` as the answers come. `foreign` has the spans of other applications."""
+    """Fills the caller's `found` with a count and first values for the key range of each resource or folder.
+
+    `foreign` lists those ranges of `found` that belong to other applications.
+    """
 
     def __init__(
         self, reader: RangeSampler, keyspace: Keyspace, found: dict[Span, list[SampledRange]]
@@ -43,94 +49,122 @@ class ResourceFinder:
 
     async def find(self) -> None:
         """Add all resources and foreign folders to `found`. Raises EtcdError."""
-        keyspace = self._keyspace
-        reader = self._reader
-        root = keyspace.root
-        built_in = keyspace.built_in_prefixes()
-        end = prefix_end(root)
-        # `outside` is the ranges before and after the root, cut at each letter below a tenant's root. `first`
-        # and `inside` are the gaps between the built-in resources.
-        letters = {each.root + c.encode() for each in keyspace.tenants for c in ascii_lowercase}
-        cuts = sorted({b"\0", root, end, *(each for each in letters if not each.startswith(root))})
-        outside = [each for each in pairwise([*cuts, _NO_END]) if each[0] != root]
-        first, *inside = zip((root, *map(prefix_end, built_in)), (*built_in, end), strict=True)
+        root = self._keyspace.root
+        root_end = prefix_end(root)
+        built_in = self._keyspace.built_in_prefixes()
+        # With the built-in prefixes A and B, the gaps are: root to A, end of A to B, end of B to end of root.
+        gap_starts = (root, *map(prefix_end, built_in))
+        gap_ends = (*built_in, root_end)
+        first_gap, *other_gaps = zip(gap_starts, gap_ends, strict=True)
 
         async def search(key_range: Span) -> None:
-            await (self._up_to_built_in if key_range[1] in built_in else self._between)(*key_range)
+            start, end = key_range
+            if end in built_in:
+                await self._add_gap_and_built_in(start, end)
+            else:
+                await self._add_all_between(start, end)
 
-        # The first range has the APIServices, so a cluster's keys are not counted once more.
-        await reader.link.map_concurrently(search, sorted([first, *outside]))
-        has_application = (
-            sum(self._found[span][0].count for span in self.foreign) > VALUES_PER_RESOURCE
-        )
-        may_be_alone = has_application and not any(each.startswith(root) for each, _ in self._found)
-        # Without any key below the root, this is no Kubernetes store. Skip a request for each built-in
-        # resource.
-        if may_be_alone and not (await reader.range(root, end, count_only=True)).count:
-            return
-        await reader.link.map_concurrently(search, inside)
+        # The first gap has the APIServices, so it normally shows that this is a Kubernetes store.
+        map_concurrently = self._reader.link.map_concurrently
+        await map_concurrently(search, sorted([first_gap, *self._ranges_outside_root()]))
 
-    async def _up_to_built_in(self, position: bytes, prefix: bytes) -> None:
-        """Add what lies from `position` up to the built-in resource at `prefix`, and that resource."""
-        span = prefix, prefix_end(prefix)
-        if position.startswith(prefix[: len(self._keyspace.root) + 2]):
-            # Seldom is anything between names that begin alike, so one request does for both.
-            if (first := await self._reader.part(position, span[1], FIRST_VALUES)) is None:
+        # If only other applications were found, one count can save a request for each built-in resource.
+        foreign_keys = sum(self._found[span][0].count for span in self.foreign)
+        found_kubernetes = any(start.startswith(root) for start, _ in self._found)
+        if foreign_keys > VALUES_PER_RESOURCE and not found_kubernetes:
+            below_root = await self._reader.range(root, root_end, count_only=True)
+            if not below_root.count:
                 return
-            if first.read[0].key >= prefix:
-                self._found[span] = [first]
-                return
-        await self._between(position, prefix)
-        if part := await self._reader.part(*span, FIRST_VALUES):
-            self._found[span] = [part]
+        await map_concurrently(search, other_gaps)
 
-    async def _between(self, position: bytes, end: bytes) -> None:
+    def _ranges_outside_root(self) -> list[Span]:
+        """Return the ranges before and after the root, cut at /tenant/a, /tenant/b and so on."""
+        root = self._keyspace.root
+        tenant_cuts = {
+            tenant.root + letter.encode()
+            for tenant in self._keyspace.tenants
+            for letter in ascii_lowercase
+        }
+        cuts = {_LOWEST_KEY, root, prefix_end(root)}
+        cuts.update(cut for cut in tenant_cuts if not cut.startswith(root))
+        return [(start, end) for start, end in pairwise([*sorted(cuts), _NO_END]) if start != root]
+
+    async def _add_gap_and_built_in(self, gap_start: bytes, prefix: bytes) -> None:
+        """Add what lies from `gap_start` up to the built-in resource at `prefix`, and that resource."""
+        resource_end = prefix_end(prefix)
+        # Between close neighbors, such as /registry/pods/ and /registry/podtemplates/, there is seldom a key.
+        # So we first try one request for both the gap and the resource.
+        if gap_start.startswith(prefix[: len(self._keyspace.root) + _NEIGHBOR_LETTERS]):
+            both = await self._reader.part(gap_start, resource_end, FIRST_VALUES)
+            if both is None:
+                return
+            gap_is_empty = both.read[0].key >= prefix
+            if gap_is_empty:
+                self._found[prefix, resource_end] = [both]
+                return
+        await self._add_all_between(gap_start, prefix)
+        if sampled := await self._reader.part(prefix, resource_end, FIRST_VALUES):
+            self._found[prefix, resource_end] = [sampled]
+
+    async def _add_all_between(self, position: bytes, end: bytes) -> None:
         """Add each resource or foreign folder from `position` up to `end`."""
-        keyspace = self._keyspace
         while key := await self._next_key(position, end):
-            owner = keyspace.owner(key)
-            start = owner.beginning(key)
-            is_foreign = not key.startswith(owner.root)
-            if is_foreign and len(self.foreign) >= FOLDERS:
-                # Too many folders: group the remaining keys by their first character.
-                start = key[: 1 + key.startswith(b"/")]
-            elif is_foreign and start == key:
-                # A key without a folder is grouped by what precedes its first digit.
-                start = key_stem(key)
-            # The span ends with its prefix, or earlier at `end` or at a tenant's root.
-            bounds = (end, *(each.root for each in keyspace.tenants))
-            inside = [each for each in bounds if each > key and each.startswith(start)]
-            span = max(start, position), min(inside, default=prefix_end(start))
-            if part := await self._reader.part(*span, FIRST_VALUES):
-                self._found[span] = [part]
-                self.foreign += [span] if is_foreign else []
-            if (position := span[1]) == _NO_END:
+            is_foreign = not key.startswith(self._keyspace.owner(key).root)
+            prefix = self._group_prefix(key, is_foreign=is_foreign)
+            # The group takes all keys with its prefix, except those that another group or search takes: the
+            # keys before `position`, and those from `end` or from a tenant's root on.
+            bounds = (end, *(tenant.root for tenant in self._keyspace.tenants))
+            early_ends = [bound for bound in bounds if bound > key and bound.startswith(prefix)]
+            group_start = max(prefix, position)
+            group_end = min(early_ends, default=prefix_end(prefix))
+            if sampled := await self._reader.part(group_start, group_end, FIRST_VALUES):
+                self._found[group_start, group_end] = [sampled]
+                if is_foreign:
+                    self.foreign.append((group_start, group_end))
+            if group_end == _NO_END:
                 return
+            position = group_end
+
+    def _group_prefix(self, key: bytes, *, is_foreign: bool) -> bytes:
+        """Return the prefix of the keys that are counted together with this one."""
+        resource_or_folder = self._keyspace.owner(key).beginning(key)
+        if is_foreign and len(self.foreign) >= FOLDERS:
+            # Each group costs requests, so further folders are grouped by their first letter: /a for /app/x.
+            return key[:2] if key.startswith(b"/") else key[:1]
+        if is_foreign and resource_or_folder == key:
+            # A key without a folder is grouped by what precedes its first digit: job- for job-17.
+            return key_stem(key)
+        return resource_or_folder
 
     async def _next_key(self, position: bytes, end: bytes) -> bytes | None:
-        """Return the first key from `position` on, or None if there is none before `end`.
-
-        It searches narrow ranges, so that etcd counts few keys: the same API group first, then letter by
-        letter.
-        """
+        """Return the first key from `position` on, or None if there is none before `end`."""
         root = self._keyspace.owner(position).root
         while end == _NO_END or position < end:
-            inner = position[len(root) :]
-            if not position.startswith(root):
-                search_end = root if position < root else end
-            elif b"/" in inner:
-                search_end = prefix_end(root + inner[: inner.index(b"/") + 1])
-            elif inner[:1] < b"a":
-                search_end = root + b"a"
-            else:
-                search_end = prefix_end(root + inner[:1]) if inner[:1] <= b"z" else prefix_end(root)
+            search_end = _end_of_narrow_range(position, root)
             if end != _NO_END and (search_end == _NO_END or search_end > end):
                 search_end = end
-            if entries := (
-                await self._reader.range(position, search_end, limit=1, keys_only=True)
-            ).kvs:
-                return entries[0].key
+            answer = await self._reader.range(position, search_end, limit=1, keys_only=True)
+            if answer.kvs:
+                return answer.kvs[0].key
             if search_end == _NO_END:
                 break
             position = search_end
         return None
+
+
+def _end_of_narrow_range(position: bytes, root: bytes) -> bytes:
+    """Return how far one request should search from `position`, so that etcd has few keys to count."""
+    if not position.startswith(root):
+        return root if position < root else _NO_END
+    below_root = position.removeprefix(root)
+    folder, slash, _ = below_root.partition(b"/")
+    if slash:
+        # From /registry/example.com/widgets, search the rest of /registry/example.com/.
+        return prefix_end(root + folder + slash)
+    # From /registry/example, search up to /registry/f. All before "a" is one range, and so is all after "z".
+    first_letter = below_root[:1]
+    if first_letter < b"a":
+        return root + b"a"
+    if first_letter <= b"z":
+        return prefix_end(root + first_letter)
+    return prefix_end(root)

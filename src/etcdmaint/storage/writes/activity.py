@@ -1,12 +1,13 @@
 """Watches all of etcd, and counts the writes by resource, namespace and writer.
 
-`follow` keeps one watch on one member, and feeds an `WriteActivity`. If counting takes more than a quarter of a
-core, the watch pauses, and begins anew at the newest revision if it is too far behind.
-`WriteActivity.share_seen` then says how much was seen, which is known because revisions are numbered
-without gaps.
+etcd does not record who writes, so the writer is the client that the stored object itself shows as its last.
 
-A *group* is the objects of one resource, namespace and writer. The *writer* is the client that wrote an object
-last, as the object itself shows.
+A busy etcd can send more changes than we can afford to decode, and a watch that falls behind makes etcd load
+all that it has missed. So the watch is closed when counting takes over a quarter of a core or lags, and the
+next one skips to the present if too much was missed. Revisions are numbered without gaps, so we know what share
+was skipped, and correct the rates for it.
+
+`WriteActivity` keeps the counts, and `follow` runs the watches that feed it.
 """
 
 from __future__ import annotations
@@ -34,11 +35,19 @@ DELETED: Final = "(deleted)"
 _CPU_SHARE = 0.25
 # A watch may lag for so long before it is ended. Large writes cause shorter lags, and must not be left out.
 _LAG_SECONDS = 10.0
+# These limits bound the memory. Further groups are counted together, and further keys only in their group.
 _MAX_GROUPS = 2_000
 _OTHERS: Final = Group(OTHERS_ROW_NAME)
 _MOST_KEYS = 50_000
 # Writes that have faded to less are forgotten.
 _MIN_WRITES = 0.1
+# The mean size of a value is a moving average over about so many writes.
+_MEAN_OVER_WRITES: Final = 100
+# etcd starts a watch at the present if its start revision is 0.
+_FROM_NOW: Final = 0
+# etcd's version of a key counts the writes since its creation, and is 0 in the event of its deletion.
+_VERSION_OF_DELETED_KEY: Final = 0
+_VERSION_OF_NEW_KEY: Final = 1
 
 
 @dataclass(slots=True)
@@ -53,10 +62,10 @@ class Writes:
         self.writes += 1
         self.bytes += size
 
-    def fade(self, left: float) -> None:
-        """Multiply the counts by `left`, a share from 0 to 1."""
-        self.writes *= left
-        self.bytes *= left
+    def fade(self, kept_share: float) -> None:
+        """Multiply the counts by `kept_share`, a share from 0 to 1."""
+        self.writes *= kept_share
+        self.bytes *= kept_share
 
 
 @dataclass(slots=True)
@@ -82,10 +91,10 @@ def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
 
 
 class WriteActivity:
-    """Counts changes by group, in bounded memory.
+    """Counts changes for each group of one resource, namespace and writer, in bounded memory.
 
-    `seen_revisions` is the number of revisions that were seen; others may have been skipped. `fault`
-    says why the watch is interrupted, or is "".
+    `seen_revisions` is the number of revisions that were counted and not skipped. `fault` says why the watch is
+    interrupted, or is "".
     """
 
     def __init__(self, clock: Clock, object_reader: ObjectReader) -> None:
@@ -97,11 +106,11 @@ class WriteActivity:
         self.clock = clock
         self._since = clock.monotonic()
         self.last = 0
-        """The newest revision that was counted or skipped."""
-        self._keys = 0
+        """The newest revision that was counted or skipped, or 0 until the first change is counted."""
+        self._remembered_keys = 0
         self._mean_size = 0.0
-        # `_revisions` are all that were written meanwhile, seen or skipped.
-        self.seen_revisions = self._revisions = 0.0
+        self.seen_revisions = 0.0
+        self._written_revisions = 0.0
         self._grouper = Grouper(object_reader, GroupBy.WRITER)
 
     @property
@@ -112,7 +121,7 @@ class WriteActivity:
     @property
     def share_seen(self) -> float:
         """How much of what was written has been seen, from 0 to 1."""
-        return self.seen_revisions / self._revisions if self._revisions else 1.0
+        return self.seen_revisions / self._written_revisions if self._written_revisions else 1.0
 
     @property
     def count_to_rate_factor(self) -> float:
@@ -129,72 +138,83 @@ class WriteActivity:
         """The estimated bytes per second that all groups write."""
         return self.count_to_rate_factor * sum(count.bytes for count in self.groups.values())
 
-    def next_revision(self, newest: int) -> int:
-        """Return the revision at which the next watch starts, or 0 to start at the present.
-
-        It is 0 if catching up with `newest` would make etcd load too much at once.
-        """
-        missed = newest - self.last
-        return self.last + 1 if self.last and missed <= affordable_revisions() else 0
+    def can_catch_up(self, newest: int) -> bool:
+        """Whether a watch can go on after `last`, without making etcd load too many revisions at once."""
+        return self.last != 0 and newest - self.last <= affordable_revisions()
 
     def skip_to(self, revision: int) -> None:
-        """Note that the revisions up to this one were written, and will not be seen."""
+        """Note that the revisions up to this one will not be seen. Before the first change, none is missed."""
         if 0 < self.last < revision:
-            self._revisions += revision - self.last
+            self._written_revisions += revision - self.last
             self.last = revision
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these changes, of which deletions have version 0. Raises KmsUnavailable."""
         for entry in entries:
-            key, value, version, _, revision, _ = entry
-            if revision > self.last:
-                self._revisions += revision - self.last if self.last else 1
-                self.last = revision
-                self.seen_revisions += 1
-            group = self._grouper.group(entry)
-            if version == 0:
-                group = Group(group.resource, group.namespace, DELETED)
-            # Once `_MAX_GROUPS` are known, all further groups are counted together.
-            if (count := self.groups.get(group)) is None:
-                group = group if len(self.groups) < _MAX_GROUPS else _OTHERS
-                count = self.groups.get(group) or self.groups.setdefault(group, GroupWrites())
-            size = len(key) + len(value)
-            count.add(size)
-            if version == 0:
-                self.net_new_bytes -= self._mean_size
-            else:
-                # A moving average over about 100 writes. Version 1 is a new key.
-                self._mean_size += (size - self._mean_size) / 100 if self._mean_size else size
-                self.net_new_bytes += size if version == 1 else 0
-            if key_writes := count.keys.get(key):
-                key_writes.add(size)
-            elif self._keys < _MOST_KEYS:
-                self._keys += 1
-                count.keys[key] = Writes(1, size)
+            size = len(entry.key) + len(entry.value)
+            self._count_revision(entry.mod_revision)
+            group_writes = self._writes_of_group(entry)
+            group_writes.add(size)
+            self._count_growth(entry.version, size)
+            self._count_key(group_writes, entry.key, size)
 
-    def fade(self, left: float) -> None:
-        """Multiply all counts by `left`, a share from 0 to 1, so that old writes count less and less."""
-        self._since = self.clock.monotonic() - left * self.seconds
-        self.seen_revisions *= left
-        self._revisions *= left
-        self.net_new_bytes *= left
+    def _count_revision(self, revision: int) -> None:
+        """Count a revision as seen, once for all its changes, and any gap before it as skipped."""
+        if revision > self.last:
+            self._written_revisions += revision - self.last if self.last else 1
+            self.last = revision
+            self.seen_revisions += 1
+
+    def _writes_of_group(self, entry: KeyValue) -> GroupWrites:
+        group = self._grouper.group(entry)
+        if entry.version == _VERSION_OF_DELETED_KEY:
+            group = Group(group.resource, group.namespace, DELETED)
+        if group not in self.groups and len(self.groups) >= _MAX_GROUPS:
+            group = _OTHERS
+        return self.groups.get(group) or self.groups.setdefault(group, GroupWrites())
+
+    def _count_growth(self, version: int, size: int) -> None:
+        """Update `net_new_bytes`. A deletion comes without its value, so the mean size is subtracted for it."""
+        if version == _VERSION_OF_DELETED_KEY:
+            self.net_new_bytes -= self._mean_size
+            return
+        if self._mean_size:
+            self._mean_size += (size - self._mean_size) / _MEAN_OVER_WRITES
+        else:
+            self._mean_size = float(size)
+        if version == _VERSION_OF_NEW_KEY:
+            self.net_new_bytes += size
+
+    def _count_key(self, group_writes: GroupWrites, key: bytes, size: int) -> None:
+        if key_writes := group_writes.keys.get(key):
+            key_writes.add(size)
+        elif self._remembered_keys < _MOST_KEYS:
+            self._remembered_keys += 1
+            group_writes.keys[key] = Writes(writes=1, bytes=size)
+
+    def fade(self, kept_share: float) -> None:
+        """Multiply all counts by `kept_share`, a share from 0 to 1, so that old writes count less and less."""
+        self._since = self.clock.monotonic() - kept_share * self.seconds
+        self.seen_revisions *= kept_share
+        self._written_revisions *= kept_share
+        self.net_new_bytes *= kept_share
         for count in self.groups.values():
             for each in (count, *count.keys.values()):
-                each.fade(left)
+                each.fade(kept_share)
             count.keys = {
                 key: each for key, each in count.keys.items() if each.writes > _MIN_WRITES
             }
         self.groups = {
             group: each for group, each in self.groups.items() if each.writes > _MIN_WRITES
         }
-        self._keys = sum(len(count.keys) for count in self.groups.values())
+        self._remembered_keys = sum(len(count.keys) for count in self.groups.values())
 
 
 async def follow(
     source: ReaderSource,
     activity: WriteActivity,
     *,
-    start_revision: int = 0,
+    start_revision: int = _FROM_NOW,
     last_revision: float = math.inf,
     watching: Callable[[], object] = lambda: None,
 ) -> None:
@@ -219,8 +239,10 @@ async def follow(
                     )
                 await activity.clock.sleep(rest_seconds)
                 newest = await present_revision(reader.client)
-                start_revision = activity.next_revision(newest)
-                if not start_revision:
+                if activity.can_catch_up(newest):
+                    start_revision = activity.last + 1
+                else:
+                    start_revision = _FROM_NOW
                     activity.skip_to(int(min(newest, last_revision)))
         except TRANSIENT_ERRORS as error:
             failures += 1
@@ -229,8 +251,32 @@ async def follow(
             if not begun or failures > MAX_FAILURES:
                 raise
             activity.fault = str(error)
-            start_revision = 0
+            start_revision = _FROM_NOW
             await activity.clock.sleep(1.0)
+
+
+class _LagCheck:
+    """Finds out every `_LAG_SECONDS` whether a watch has fallen behind, as on a slow link or after Ctrl-Z."""
+
+    def __init__(self, member: MemberClient, activity: WriteActivity, started_at: float) -> None:
+        self._member = member
+        self._activity = activity
+        self._checked_at = started_at
+        self._newest_at_last_check = 0
+
+    async def is_behind(self, *, has_stood_still: bool) -> bool:
+        """Whether the watch should be closed. Between two checks, the answer is False."""
+        activity = self._activity
+        if activity.clock.monotonic() - self._checked_at <= _LAG_SECONDS:
+            return False
+        # A slow watch has still not reached the revision that was the newest ten seconds ago.
+        if activity.last < self._newest_at_last_check:
+            return True
+        newest = await present_revision(self._member)
+        self._newest_at_last_check = newest
+        self._checked_at = activity.clock.monotonic()
+        # After a standstill, we do not wait for the next check if too much was missed.
+        return has_stood_still and not activity.can_catch_up(newest)
 
 
 async def _count_for_a_while(
@@ -239,33 +285,26 @@ async def _count_for_a_while(
     activity: WriteActivity,
     last_revision: float,
 ) -> float:
-    """Count changes until that has used up one second's CPU share. Return the rest of that second.
+    """Count changes until the watch has to be closed. Return the seconds to rest before the next one.
 
-    It also returns if the watch stays behind, as on a slow link or after Ctrl-Z: etcd would load all that the
-    watch has missed.
+    CPU time is measured in windows of one second. If a window's share is used up, we rest until its end. There
+    is no rest if the watch has ended, has reached `last_revision` or has fallen behind.
     """
     clock = activity.clock
-    second_began = clock.monotonic()
-    cpu_at_start = time.process_time()
-    asked_at = second_began
-    newest = 0
+    window_began = clock.monotonic()
+    cpu_before_window = time.process_time()
+    lag_check = _LagCheck(member, activity, started_at=window_began)
     async for batch in changes:
         activity.add(event.kv for event in batch.events)
         if activity.last >= last_revision:
-            return 0.0
-        elapsed = clock.monotonic() - second_began
-        if time.process_time() - cpu_at_start > _CPU_SHARE:
-            return max(0.0, 1.0 - elapsed)
-        if clock.monotonic() - asked_at > _LAG_SECONDS:
-            # It has not reached the revision that was the newest ten seconds ago.
-            if activity.last < newest:
-                return 0.0
-            newest = await present_revision(member)
-            asked_at = clock.monotonic()
-            # The watch has stood still for ten seconds, and has missed too much to catch up.
-            if elapsed > _LAG_SECONDS and not activity.next_revision(newest):
-                return 0.0
-        if elapsed > 1.0:
-            second_began = clock.monotonic()
-            cpu_at_start = time.process_time()
+            break
+        window_seconds = clock.monotonic() - window_began
+        if time.process_time() - cpu_before_window > _CPU_SHARE:
+            return max(0.0, 1.0 - window_seconds)
+        # Only a batch ends a window, so a long window means that no batch was counted for a long time.
+        if await lag_check.is_behind(has_stood_still=window_seconds > _LAG_SECONDS):
+            break
+        if window_seconds > 1.0:
+            window_began = clock.monotonic()
+            cpu_before_window = time.process_time()
     return 0.0
