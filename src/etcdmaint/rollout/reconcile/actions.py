@@ -1,10 +1,11 @@
-"""Lists the operator's actions for a StorageCompressionConfiguration, and says who acts in a migration.
+"""Lists what the operator can do for a StorageCompressionConfiguration, and says who acts next in a migration.
 
-A *migration* writes the stored objects again, one resource after another. The operator does that where it is
-safe. Otherwise `etcdmaint compression migrate` does, and then reports back by a *receipt*: an annotation whose
-value says whether it has rewritten the whole resource. The *next resource* is the first in `status.pending`.
+A new compression policy applies only to later writes, so a migration writes the stored objects again. It works
+through the queue `status.pending`, whose first entry is called the next resource. The operator has Kubernetes
+rewrite that resource where this is safe. Otherwise a person runs `etcdmaint compression migrate`. The operator
+and that command both ask `next_actor`, so that they agree on which of them may write.
 
-A *frame* is a compressed value. *Companions* are small resources that are migrated together with the next one.
+The last functions build the result of a migration's step, for `migration.py` and `resource.py`.
 """
 
 from __future__ import annotations
@@ -28,28 +29,36 @@ CLOCK_SKEW_SECONDS: Final = 300.0
 class RolloutAction(StrEnum):
     """What the operator does next. A costly read is an action too, so that it is made only when needed."""
 
-    PUBLISH_FILE = auto()  # Create or update the ConfigMap.
-    CORRECT_FILE = auto()  # Convert the published file, if it has the format of the KEP's draft.
-    WRITE_GATEWAY_POLICY = auto()  # Without spec.gateway, keep only what has compressed values.
-    CHECK_READABLE = auto()  # Look for frames, and for an API server that cannot read them.
-    CHECK_CONVERGED = auto()  # Compare the loaded files, and probe for a gateway in the way.
-    DELETE_STALE_MIGRATIONS = auto()  # Ours that are no longer awaited; all of ours while paused.
-    CHECK_FITS = auto()  # Measure the room for values that are no longer compressed.
-    CONFIRM = auto()  # Read the object again, and ask every API server again.
+    # Distribute the policy. Before Kubernetes 1.38, it is applied by gateways: proxies in front of etcd.
+    PUBLISH_FILE = auto()  # Create or update the ConfigMap that holds the policy file.
+    CORRECT_FILE = auto()  # Convert a published file from the format of KEP-6264's draft.
+    WRITE_GATEWAY_POLICY = auto()  # Update the key in etcd from which gateways read their policy.
+    CHECK_READABLE = auto()  # Look for compressed values that an API server cannot read.
+    CHECK_CONVERGED = auto()  # Check that all API servers have loaded the file, and use no gateway.
+
+    # Prepare a migration.
+    DELETE_STALE_MIGRATIONS = auto()  # Delete our StorageVersionMigrations that are not awaited.
+    CHECK_FITS = auto()  # Check that etcd has room for the values that are to be decompressed.
+    CONFIRM = auto()  # Check again that the spec is current, and loaded by every API server.
     PLAN = auto()  # Scan etcd for resources whose stored form may disagree with the policy.
+
+    # Migrate the next resource. Its companions are small resources that are migrated at the same time.
     READ_PROGRESS = auto()  # Read the StorageVersionMigrations, or at the end the EtcdDefrag.
-    SCAN_RESOURCE = auto()  # Find out how many bytes the next resource would write.
-    MEASURE_ROOM = auto()
-    FIND_RISK = auto()  # Check the CRD, admission and the stored fields: see migrator_risks.py.
-    FIND_COMPANIONS = auto()  # Scan and check the small resources that follow the next one.
+    SCAN_RESOURCE = auto()  # Find out how many bytes the rewrite would write.
+    MEASURE_ROOM = auto()  # Find out how much of etcd's quota is free.
+    FIND_RISK = auto()  # Check whether the CRD or admission could change objects in a rewrite.
+    FIND_COMPANIONS = auto()  # Scan and check the small resources further down the queue.
     START_MIGRATION = auto()  # Create the StorageVersionMigrations. Kubernetes carries them out.
-    COUNT_WRITTEN = auto()
-    FIND_SKIPPED = auto()  # Scan the resource for frames that its StorageVersionMigration has left.
-    STOP_COMPANIONS = auto()
-    STOP_MIGRATION = auto()
-    CHECK_COMPACTED = auto()
+    COUNT_WRITTEN = auto()  # Count the resource's objects that have been rewritten so far.
+    FIND_SKIPPED = auto()  # Scan for objects that a successful migration has left compressed.
+    STOP_COMPANIONS = auto()  # Delete the companions' unfinished StorageVersionMigrations.
+    STOP_MIGRATION = auto()  # Delete the next resource's StorageVersionMigration.
+
+    # Give the space of the old values back.
+    CHECK_COMPACTED = auto()  # Check whether etcd is compacted up to the migration's last write.
     START_DEFRAG = auto()  # Delete our StorageVersionMigrations, and create the EtcdDefrag.
-    START_AUDIT = auto()  # Count what is stored, in the background. It only informs the status.
+
+    START_AUDIT = auto()  # Count the stored values, compressed and not, in the background.
 
 
 class Actor(Enum):
@@ -68,11 +77,20 @@ MigrationStep = tuple[MigrationStatus, RolloutAction | None]
 
 
 def next_actor(status: MigrationStatus, receipt: str | None) -> Actor:
-    """Return who acts next. `receipt` is the annotation by which the command reports its work."""
+    """Return who has to take the migration's next step.
+
+    `receipt` is the annotation by which `etcdmaint compression migrate` reports to the operator, or None. For a
+    migration that was planned at revision 42, and whose next resource is pods, these values count:
+
+    - "42/pods": the command has rewritten all pods.
+    - "42/pods/incomplete": it has tried all pods, but some were not rewritten.
+    - "42//retry": the migration has ended with objects left, and the command asks for another attempt.
+    """
     if status.has_ended:
-        # The command can ask for another attempt at the objects that were left.
-        asked_again = status.reason == OBJECTS_LEFT and receipt == status.retry_annotation_value
-        return Actor.OPERATOR if asked_again else Actor.ENDED
+        is_retry_requested = (
+            status.reason == OBJECTS_LEFT and receipt == status.retry_annotation_value
+        )
+        return Actor.OPERATOR if is_retry_requested else Actor.ENDED
     match status.phase:
         case MigrationPhase.MIGRATING | MigrationPhase.DEFRAGMENTING:
             return Actor.OPERATOR
@@ -98,8 +116,11 @@ def status_with_phase(
 ) -> MigrationStatus:
     """Return the status with this phase, reason, message and `fields`, and its progress counted again."""
     new = status.model_copy(update={"phase": phase, "reason": reason, "message": message, **fields})
-    progress = f"{len(new.migrated)}/{len(new.migrated) + len(new.incomplete) + len(new.pending)}"
-    return new.model_copy(update={"progress": progress if new.revision else None})
+    # The revision is stored together with the list of resources. Before that, there is nothing to count.
+    is_planned = bool(new.revision)
+    total_resources = len(new.migrated) + len(new.incomplete) + len(new.pending)
+    progress = f"{len(new.migrated)}/{total_resources}" if is_planned else None
+    return new.model_copy(update={"progress": progress})
 
 
 def enter_phase(
@@ -110,12 +131,12 @@ def enter_phase(
 
 
 def request_confirmation(state: RolloutState, status: MigrationStatus) -> MigrationStep:
-    """Ask for the action CONFIRM, because the observation may be minutes old.
+    """Ask for a fresh check that the spec is current, and that all API servers have loaded its policy.
 
-    Call it while `state.confirmed` is False. If the action was done and has not confirmed, it returns
-    no action, and the next reconcile reports what has changed.
+    Scans can take minutes, so what the reconcile saw at its start may be outdated. Call this while
+    `state.is_reconfirmed` is False.
     """
-    return (
-        status,
-        None if RolloutAction.CONFIRM in state.completed_actions else RolloutAction.CONFIRM,
-    )
+    if RolloutAction.CONFIRM in state.completed_actions:
+        # The check has failed. Do nothing more, and let the next reconcile report what has changed.
+        return status, None
+    return status, RolloutAction.CONFIRM

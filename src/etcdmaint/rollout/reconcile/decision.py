@@ -1,30 +1,24 @@
-"""Decides what happens between `kubectl apply` of a StorageCompressionConfiguration and a smaller etcd.
+"""Decides the operator's next step in rolling out a StorageCompressionConfiguration. Does no I/O.
 
-1. The operator publishes the policy as a file in a ConfigMap, if the API servers would start with it.
-   It has the right to do so only with the chart's features.storageCompression. The first file is held
-   back until they have the compatibility version of step 2, so that step then comes first.
-2. An administrator gives the file to each API server (`etcdmaint compression install`), which restarts with
-   --min-compatibility-version=1.38 and compresses what it writes from then on. Before Kubernetes 1.38,
-   gateways compress, by a policy that the operator writes to etcd whatever becomes of the file. The operator
-   migrates nothing for gateways: advice.py names the command that does.
-3. With spec.migration.enabled, once all API servers have the file, the stored objects are written again, in the
-   order of order.py: by a StorageVersionMigration where that is safe, and else by the command line.
-   Events are left to expire, and resources in another etcd are not migrated.
-4. Each old value stays until etcd is compacted. The operator waits for that.
-5. An EtcdDefrag gives the free pages back. Only now is etcd's file smaller.
+A compression policy alone does not make etcd smaller. That takes these steps:
 
-In this folder, publishing.py has the rules of steps 1 and 2, and migration.py and resource.py the others.
-Nothing here reads or writes. handlers/compression/controller.py calls `decide` with `state`, the observation of
-one reconcile, and carries out the action. It repeats that until there is none. The actions of a migration are
-in handlers/compression/migration.py. The commands call `next_actor` to learn whether they have to act.
+1. The operator publishes the policy as a file in a ConfigMap, if the API servers would start with it. The first
+   file is held back until they run with --min-compatibility-version=1.38. Before Kubernetes 1.38, gateways
+   (proxies in front of etcd) compress instead, by a policy that the operator writes to etcd.
+2. An administrator gives the file to each API server (`etcdmaint compression install`), which compresses what
+   it writes from then on. The API servers have converged once all have loaded the file.
+3. With spec.migration.enabled, the stored objects are then written again: by a StorageVersionMigration where
+   that is safe, and otherwise by a command that a person runs.
+4. Once a compaction has dropped the old values, an EtcdDefrag shrinks etcd's file.
 
-A *gateway* is a proxy in front of etcd. A *frame* is a compressed value. An *audit* counts the stored values by
-their form. `state.api_servers` is all API servers, which have *converged* once each has loaded the file.
+`decide` goes through the steps, whose rules are in publishing.py (1 and 2) and migration.py (3 and 4). The
+controller carries out the action that it returns, and asks again until there is none. The rest of this file
+decides how soon to reconcile again, and when to audit, which means to count the stored values by a scan.
 """
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from etcdmaint.api.compression import (
     ApiServerStatus,
@@ -61,6 +55,10 @@ from etcdmaint.rollout.reconcile.publishing import (
 )
 from etcdmaint.rollout.reconcile.report import REASONS_NEEDING_A_PERSON, StatusReport, build_report
 
+# With these reasons, the operator may not or cannot create any StorageVersionMigration. So all resources are
+# left to `etcdmaint compression migrate`.
+_REASONS_LEAVING_ALL_TO_COMMAND: Final = frozenset({"NotAllowed", "NotServed"})
+
 
 class RolloutDecision(NamedTuple):
     """The next action, and the status to write before it. `report` is None until all its facts are known."""
@@ -74,45 +72,62 @@ class RolloutDecision(NamedTuple):
 def decide(state: RolloutState) -> RolloutDecision:
     """Return the next action, or the status, for a StorageCompressionConfiguration.
 
-    Each step either asks for an action or gives its condition. An action that is in `state.completed_actions`
-    has left its result in `state`, and is not asked for again.
+    Each step returns either its result, or an action that it needs first. In that case, the controller carries
+    the action out, adds the outcome to `state`, and calls this function again from the top. No action is asked
+    for twice in one reconcile, so each call gets further.
     """
     server = strictest_server(state)
     publication = decide_publication(state, server)
     if isinstance(publication, RolloutAction):
         return RolloutDecision(publication)
-    gateways = decide_gateway_policy(state)
-    if isinstance(gateways, RolloutAction):
-        return RolloutDecision(gateways)
-    if (
-        state.resources_maybe_compressed
-        and RolloutAction.CHECK_READABLE not in state.completed_actions
-    ):
+
+    gateways_converged = decide_gateway_policy(state)
+    if isinstance(gateways_converged, RolloutAction):
+        return RolloutDecision(gateways_converged)
+
+    is_readability_checked = RolloutAction.CHECK_READABLE in state.completed_actions
+    if state.resources_maybe_compressed and not is_readability_checked:
         return RolloutDecision(RolloutAction.CHECK_READABLE)
-    converged = decide_convergence(state)
-    if isinstance(converged, RolloutAction):
-        return RolloutDecision(converged)
-    migration, action = decide_migration(state, converged)
-    # Only the `gateway` commands can rewrite these values, so the status reports what is left for them.
-    # `why_rollout_is_blocked` is set if this object may not migrate at all, as in a conflict with another one.
+
+    servers_converged = decide_convergence(state)
+    if isinstance(servers_converged, RolloutAction):
+        return RolloutDecision(servers_converged)
+
+    # The remaining actions can take minutes, so they come with a status to write first.
+    migration, action = decide_migration(state, servers_converged)
     if (
         migration
         and migration.phase
         and needs_gateway_commands(state)
         and not why_rollout_is_blocked(state)
     ):
-        migration = _left_to_command(migration, gateway_migrated_condition(state, gateways))
+        migrated = gateway_migrated_condition(state, gateways_converged)
+        migration = _gateway_migration_status(migration, migrated)
     if action is None and _is_audit_due(state, migration):
         action = RolloutAction.START_AUDIT
-    report = build_report(state, server, *publication, gateways, converged, migration)
-    return RolloutDecision(action, report, is_under_way(state, converged, migration))
+    report = build_report(
+        state,
+        server=server,
+        published=publication.condition,
+        file_hash=publication.file_hash,
+        gateways_converged=gateways_converged,
+        servers_converged=servers_converged,
+        migration=migration,
+    )
+    return RolloutDecision(action, report, is_under_way(state, servers_converged, migration))
 
 
-def _left_to_command(status: MigrationStatus, migrated: Condition) -> MigrationStatus:
-    """Return the status of a migration for gateways, which only mirrors the condition Migrated."""
-    phase = MigrationPhase.COMPLETE if migrated.status else MigrationPhase.WAITING
+def _gateway_migration_status(status: MigrationStatus, migrated: Condition) -> MigrationStatus:
+    """Return the migration's status where gateways compress. It repeats the condition `migrated`.
+
+    The operator rewrites nothing for gateways, so the status only says whether a person has a command to run.
+    """
     if migrated.reason == REWRITE_NEEDED:
         phase = MigrationPhase.BLOCKED
+    elif migrated.status:
+        phase = MigrationPhase.COMPLETE
+    else:
+        phase = MigrationPhase.WAITING
     unplanned = reset_status(status, hash=status.hash)
     return status_with_phase(unplanned, phase, migrated.reason, migrated.message)
 
@@ -123,7 +138,10 @@ def _left_to_command(status: MigrationStatus, migrated: Condition) -> MigrationS
 def is_under_way(
     state: RolloutState, converged: Condition | None, status: MigrationStatus | None
 ) -> bool:
-    """Whether the migration is likely to go on within seconds."""
+    """Return whether the migration is likely to go on within seconds, so that the operator should look soon.
+
+    That is not so if no migration is enabled, or if it waits for a person.
+    """
     if not (state.api_servers and converged and status and status.phase):
         return False
     if status.reason in REASONS_NEEDING_A_PERSON or needs_gateway_commands(state):
@@ -133,23 +151,28 @@ def is_under_way(
         # Frequent reconciles are cheap here: no API server is asked for its metrics until one restarts.
         # So follow closely while all API servers answer, and some have yet to load the file.
         return converged.status is False and not state.api_servers.fault
-    # Counting what is written reads all keys of the resource, so a large one is counted less often.
-    return (
-        actor in (Actor.OPERATOR, Actor.COMPACTOR)
-        and (status.written or 0) < LARGE_RESOURCE_OBJECTS
-    )
+    goes_on_unattended = actor in (Actor.OPERATOR, Actor.COMPACTOR)
+    # Each reconcile reads all keys of the resource to count the progress, so a large one is checked less often.
+    is_cheap_to_count = (status.written or 0) < LARGE_RESOURCE_OBJECTS
+    return goes_on_unattended and is_cheap_to_count
 
 
 def min_current_audit_revision(state: RolloutState, migration: MigrationStatus | None) -> int:
-    """Return the revision before which an audit does not show the last rewrite."""
+    """Return the revision that an audit must have read to be current. An older audit is repeated.
+
+    Each rewritten resource outdates the counts, but an audit scans all of etcd, and should not run after each.
+    So a migration's writes count only once no resource is pending, or once it has stopped for a person.
+    """
     if migration is None:
         return state.gateways_changed_revision
-    # While resources are pending, only a migration that waits for a person outdates the audit. With these two
-    # reasons, a command may be taking every resource, which would cause an audit for each.
-    # The two mean that the operator may not, or cannot, create StorageVersionMigrations.
-    waits_for_person = migration.reason in REASONS_NEEDING_A_PERSON - {"NotAllowed", "NotServed"}
-    migrated = migration.migrated_revision if waits_for_person or not migration.pending else 0
-    return max(state.gateways_changed_revision, migrated or 0)
+    # A command that takes all resources is working through them, although the status still asks for a person.
+    has_stopped = (
+        migration.reason in REASONS_NEEDING_A_PERSON
+        and migration.reason not in _REASONS_LEAVING_ALL_TO_COMMAND
+    )
+    if migration.pending and not has_stopped:
+        return state.gateways_changed_revision
+    return max(state.gateways_changed_revision, migration.migrated_revision or 0)
 
 
 def _is_audit_due(state: RolloutState, migration: MigrationStatus | None) -> bool:
@@ -166,12 +189,13 @@ def _is_audit_due(state: RolloutState, migration: MigrationStatus | None) -> boo
     if (last.first_revision or 0) < min_current_audit_revision(state, migration):
         return True
     if last.uncompressed is None and state.gateways and state.gateways.compressed:
-        return True  # An earlier release has made this audit, without the count that gateways need.
+        return True  # An older etcdmaint has not counted what gateways have left to compress.
     if _is_downgraded(state):
         return True
-    # A time in the future would keep it from auditing for ever.
-    passed = (state.now - last.completed_at).total_seconds()
-    return not -CLOCK_SKEW_SECONDS < passed < spec.audit.interval
+    age_seconds = (state.now - last.completed_at).total_seconds()
+    # A time far in the future is wrong, and would put off the next audit until then.
+    is_in_future = age_seconds <= -CLOCK_SKEW_SECONDS
+    return is_in_future or age_seconds >= spec.audit.interval
 
 
 def _is_downgraded(state: RolloutState) -> bool:
@@ -183,10 +207,13 @@ def _is_downgraded(state: RolloutState) -> bool:
         each.version.get("gitVersion")
         for each in (state.api_servers.servers if state.api_servers else ())
     ]
-    were_new = all(can_compress(ApiServerStatus(version=each)) for each in stored_versions)
+    could_all_compress = all(
+        can_compress(ApiServerStatus(version=each)) for each in stored_versions
+    )
+    has_other_version = any(each and each not in stored_versions for each in running_versions)
     return (
         bool(stored_versions)
-        and were_new
-        and not set(filter(None, running_versions)) <= set(stored_versions)
+        and could_all_compress
+        and has_other_version
         and has_server_before_1_38(state)
     )

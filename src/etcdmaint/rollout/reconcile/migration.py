@@ -1,18 +1,19 @@
-"""Decides a migration's next step, from its plan to a smaller etcd, and when it starts over. Pure.
+"""Decides the next step of a migration, which rewrites stored objects to follow the compression policy.
 
-A *migration* writes the stored objects again, so that they follow the compression policy. It plans which
-resources need that, has `resource.decide_next_resource` take one after another, waits for a
-compaction, and has etcd defragmented. `decide` calls `decide_migration` with `state`, the observation of one
-reconcile. Each function returns the migration's new status, and the action that the operator has to take first,
-or None.
+API servers apply a policy only to what they write, so an object that nobody updates keeps its old form. A
+migration normally goes through these phases:
 
-`state.completed_actions` has the actions that this reconcile has carried out, and `state.api_servers` the API
-servers. `why_rollout_is_blocked` says why this object may not migrate, such as a conflict with another one.
-`status.revision` is etcd's revision at the plan, so None means that there is no plan yet.
-An *audit* is a count of the stored values by their form.
+1. Waiting, until all API servers have loaded the policy (they have converged), and while it is paused.
+2. Migrating. `_plan` queues the resources that need a rewrite in `status.pending`, and `resource.py` takes one
+   after another. It moves each to `status.migrated`, or to `status.incomplete` if objects were left.
+3. Compacting and Defragmenting, in `_reclaim_space`, because only those make etcd's file smaller.
+4. Complete, or Failed if objects were left.
 
-Before Kubernetes 1.38, only *gateways* compress: proxies in front of etcd. *The command* is `etcdmaint
-compression migrate`, which reports its work in an annotation, the *receipt*.
+It is Blocked or Failed in between while a person has to act. It starts over if the policy changes, or if an API
+server has followed another one, because objects that were done may have been written in the wrong form since.
+
+Nothing here does I/O. A step returns the new status, and the action that the operator has to take first, if
+any. The controller carries that out, adds it to `state.completed_actions`, and asks again.
 """
 
 from __future__ import annotations
@@ -66,26 +67,29 @@ def decide_migration(
     `converged` says whether all API servers follow the policy. Objects are only migrated while they do.
     """
     spec = state.policy_file.spec
-    stored = state.status_at_start.migration
-    # The status remembers which resources may have compressed values, also while no migration is enabled.
-    selected = ever_selected(state)
-    if selected is not None:
-        stored = (stored or MigrationStatus()).model_copy(update={"selected": selected})
-    status = stored and reset_status(stored)
+    stored = _stored_status(state)
+    # While no migration is enabled, the status only remembers which resources may have compressed values.
+    status = None if stored is None else reset_status(stored)
     if spec is None or state.api_servers is None or converged is None:
         return status, None
+
+    # For example, another object for the same etcd takes precedence.
+    is_blocked = why_rollout_is_blocked(state) is not None
     if spec.migration.enabled:
         status = status_to_resume_from(stored, state.policy_file.policy, converged)
-        if not why_rollout_is_blocked(state) and _is_contradicted(state, status):
+        if not is_blocked and _has_audit_found_leftovers(state, status):
             return _restart(
                 status, "the audit has found compressed values, so the migration starts again"
             )
-    if why_rollout_is_blocked(state) or (status and status.phase is MigrationPhase.COMPLETE):
+    if is_blocked or (status and status.phase is MigrationPhase.COMPLETE):
         return status, None
     if error := state.migration_error:
+        # An action has failed in this reconcile. Report that, and leave the retry to the next one.
         if status and status.phase and not status.has_ended:
             status = status_with_phase(status, MigrationPhase.WAITING, error.reason, str(error))
         return status, None
+
+    # The next two actions are also needed while no migration is enabled.
     if status and RolloutAction.DELETE_STALE_MIGRATIONS not in state.completed_actions:
         # Kubernetes retries a StorageVersionMigration for ever. Under another policy, it could write more
         # than there was room for.
@@ -94,14 +98,28 @@ def decide_migration(
     # the policy file of every API server is known.
     if state.fits_expired and not state.api_servers.fault:
         return status, RolloutAction.CHECK_FITS
-    # Where gateways compress, only their commands can rewrite the values.
+
+    # Before Kubernetes 1.38, proxies (gateways) compress, and only the `gateway` commands can rewrite values.
     if status and spec.migration.enabled and converged.status and not needs_gateway_commands(state):
         return next_step(state, status)
     return status, None
 
 
+def _stored_status(state: RolloutState) -> MigrationStatus | None:
+    """Return the stored status, with the policies that API servers have loaded now added to `selected`."""
+    stored = state.status_at_start.migration
+    selected = ever_selected(state)
+    if selected is None:
+        return stored
+    return (stored or MigrationStatus()).model_copy(update={"selected": selected})
+
+
 def reset_status(status: MigrationStatus, **fields: Any) -> MigrationStatus:
-    """Return a new status with these `fields`. It keeps only which resources may have compressed values."""
+    """Return a new status with these `fields`, which keeps only what may be compressed in etcd.
+
+    That is `compressed`, which names such resources, and `selected`, which has the selectors of the policies so
+    far. Both outlive a migration, because a scan cannot see whether an encrypted value is compressed.
+    """
     return MigrationStatus(compressed=status.compressed, selected=status.selected, **fields)
 
 
@@ -111,14 +129,13 @@ def _restart(status: MigrationStatus, message: str) -> MigrationStep:
     return enter_phase(status, MigrationPhase.MIGRATING, "Restarted", message)
 
 
-def _is_contradicted(state: RolloutState, status: MigrationStatus) -> bool:
-    """Return whether an audit after a complete migration has found compressed values that should be gone."""
+def _has_audit_found_leftovers(state: RolloutState, status: MigrationStatus) -> bool:
+    """Return whether the regular scan of etcd has found compressed values that a complete migration missed."""
     if status.phase is not MigrationPhase.COMPLETE or state.audit is None:
         return False
-    is_later = (state.audit.first_revision or 0) > (
-        status.migrated_revision or status.revision or 0
-    )
-    return is_later and any(
+    completed_revision = status.migrated_revision or status.revision or 0
+    is_audit_later = (state.audit.first_revision or 0) > completed_revision
+    return is_audit_later and any(
         should_be_uncompressed(state, name) for name in compressed_in_last_audit(state)
     )
 
@@ -126,16 +143,24 @@ def _is_contradicted(state: RolloutState, status: MigrationStatus) -> bool:
 def status_to_resume_from(
     status: MigrationStatus | None, policy: Policy, converged: Condition
 ) -> MigrationStatus:
-    """Return the status to go on from. It starts over if any API server has followed another policy."""
+    """Return the status to go on from: the given one, or one that waits or starts over.
+
+    `converged` is False if an API server does not follow the policy, which voids the progress so far. If it is
+    only Unknown (None), the migration waits and keeps its progress.
+    """
     status = status or MigrationStatus()
     if status.hash != policy.hash:
+        # The policy has changed. Keep the record of migrated resources only where their minSize is the same.
         min_sizes = unchanged_min_sizes(status.min_sizes, policy)
         status = reset_status(status, hash=policy.hash, min_sizes=min_sizes)
     elif converged.status is False and status.revision is not None:
         status = reset_status(status, hash=policy.hash)
-    # A migration that has ended without a plan was one for gateways. API servers that take over need their own.
-    unplanned = status.has_ended and status.revision is None
-    if status.phase is None or unplanned or not (converged.status or status.has_ended):
+    is_new = status.phase is None
+    # `_plan` stores the revision, so a migration that has ended without one was for gateways. API servers that
+    # take over from those need a migration of their own.
+    was_for_gateways = status.has_ended and status.revision is None
+    awaits_api_servers = not converged.status and not status.has_ended
+    if is_new or was_for_gateways or awaits_api_servers:
         return status_with_phase(
             status, MigrationPhase.WAITING, converged.reason, converged.message
         )
@@ -147,7 +172,7 @@ def next_step(state: RolloutState, status: MigrationStatus) -> MigrationStep:
     if next_actor(status, migrate_command_receipt(state.obj)) is Actor.ENDED:
         return status, None
     if status.has_ended:
-        # It has ended with objects left, and the command has asked for another attempt.
+        # It has ended with objects left, and `etcdmaint compression migrate` has asked for another attempt.
         return _restart(status, "the migration starts again")
     if pause := pause_reason(state.obj, state.etcd.target):
         return enter_phase(status, MigrationPhase.WAITING, "Paused", pause)
@@ -155,7 +180,9 @@ def next_step(state: RolloutState, status: MigrationStatus) -> MigrationStep:
         return _plan(state, status)
     if RolloutAction.READ_PROGRESS not in state.completed_actions:
         return status, RolloutAction.READ_PROGRESS
-    return decide_next_resource(state, status) if status.pending else _reclaim(state, status)
+    if status.pending:
+        return decide_next_resource(state, status)
+    return _reclaim_space(state, status)
 
 
 def _plan(state: RolloutState, status: MigrationStatus) -> MigrationStep:
@@ -170,12 +197,13 @@ def _plan(state: RolloutState, status: MigrationStatus) -> MigrationStep:
         for row in in_migration_order(state.plan, state.usage)
         if row.name in state.served_resources
     ]
-    # A resource that is not served may stay uncompressed. But one that must be decompressed stays pending.
+    # A resource that the API server does not serve cannot be rewritten. It is skipped if it would only be
+    # compressed. But if it must be decompressed (`may_grow`), it is queued last, because a rollback needs that.
     pending += [row.name for row in state.plan if row.may_grow and row.name not in pending]
     fields: dict[str, Any] = {"revision": state.revision, "pending": tuple(pending)}
     # What earlier policies have compressed is pending now, so only this policy's selection is remembered.
     fields["selected"] = selected_by(state.policy_file.policy)
-    # `unread_encrypted` values are encrypted, so the operator cannot verify that they end up uncompressed.
+    # The operator cannot look into encrypted values, so it cannot verify that they end up uncompressed.
     encrypted = (
         row.name
         for row in state.plan
@@ -185,12 +213,13 @@ def _plan(state: RolloutState, status: MigrationStatus) -> MigrationStep:
     if not pending:
         message = "no resource needs a migration"
         return enter_phase(status, MigrationPhase.COMPLETE, "Complete", message, **fields)
+    # A pending resource may have compressed values, until it has been rewritten without compression.
     fields["compressed"] = tuple(sorted({*status.compressed, *pending}))
     message = f"to migrate: {format_list(pending)}"
     return enter_phase(status, MigrationPhase.MIGRATING, "Planned", message, **fields)
 
 
-def _reclaim(state: RolloutState, status: MigrationStatus) -> MigrationStep:
+def _reclaim_space(state: RolloutState, status: MigrationStatus) -> MigrationStep:
     """Wait until the old revisions are compacted, and have the members defragmented."""
     run = state.defrag
     name = migration_child_name(state.obj, status)

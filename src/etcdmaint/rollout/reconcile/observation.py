@@ -1,11 +1,12 @@
-"""Defines what one reconcile knows of a StorageCompressionConfiguration. `decision.decide` reads nothing else.
+"""Defines the facts from which the operator decides what to do for a StorageCompressionConfiguration.
 
-The controller in handlers/compression builds an `RolloutState`. Each action that `decide` asks for returns a
-copy with more fields filled. A *frame* is a compressed value, and a *gateway* is a proxy that writes frames for
-API servers before Kubernetes 1.38.
+The object sets a policy for compressing the values in etcd. API servers apply it from Kubernetes 1.38 on, and
+before that gateways do, which are proxies in front of etcd. A migration then rewrites the objects that are
+already stored, one resource at a time.
 
-A *migration* writes the stored objects again, one resource after another. The *next resource* is the first that
-is still pending. An *audit* is the operator's regular count of the stored values by their form.
+Some facts take a scan of etcd, so they are gathered only on demand. Each reconcile begins with a `RolloutState`
+that has the cheap ones. `decision.decide`, which reads nothing else, asks for an action, and the controller in
+handlers/compression returns a copy of the state with that action's result. Capitals below name such actions.
 """
 
 from __future__ import annotations
@@ -46,13 +47,13 @@ NOT_READ = PolicyFile(NOT_ASKED)
 class EtcdIdentity:
     """The etcd that spec.clusterRef leads to.
 
-    `why_not_proven_own` says why it may not be this API server's own etcd, or is "". While a `fault` keeps it
-    from being asked, `cluster_id`, `why_not_proven_own` and `resolved_by_kind_fallback` keep their last values.
+    While a `fault` keeps etcd from being asked, `target` is None and the other fields keep their last values.
     """
 
     target: Target | None = None
     cluster_id: int | None = None
     why_not_proven_own: str = ""
+    """Why this may not be the etcd of the operator's own API server, or "" if it is proven to be."""
     fault: EtcdmaintError | None = None
     resolved_by_kind_fallback: bool = False
     """Whether clusterRef has the kind EtcdCluster, and led to the EtcdConnection of that name."""
@@ -60,8 +61,13 @@ class EtcdIdentity:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RolloutState:
-    """The object, its etcd and its API servers. An action returns a copy with what it has found out."""
+    """What one reconcile knows so far about the object, its etcd and its API servers.
 
+    A field that an action fills has its default until then. So look into `completed_actions` to tell "not
+    checked yet" from "nothing found".
+    """
+
+    # The object and its etcd.
     ref: ObjectRef
     obj: Json
     generation: int = 0
@@ -69,51 +75,55 @@ class RolloutState:
     """The parsed spec, whether it is valid, and the policy file that it renders to."""
     now: datetime
     status_at_start: StorageCompressionStatus = field(default_factory=StorageCompressionStatus)
-    """The status that the reconcile began with."""
     etcd: EtcdIdentity = field(default_factory=EtcdIdentity)
     higher_priority_objects: Mapping[ObjectRef, EtcdIdentity] = field(default_factory=dict)
-    """The objects that would win a conflict with this one, the strongest first."""
+    """The objects that would take precedence if they were for the same etcd, the strongest first."""
     api_server_release: ApiServerStatus | Condition = NOT_ASKED
-    """The release of the API server in front of that etcd, or why it is not known."""
+    """The release of the API server in front of that etcd, or a condition that says why it is not known."""
     completed_actions: frozenset[str] = frozenset()
-    """The actions that this reconcile has carried out."""
-
+    """The `RolloutAction`s that this reconcile has carried out."""
     watches_single_namespaces: bool = False
-    """Whether the operator watches single namespaces."""
+    """Whether the chart's watchNamespaces is set. The operator may then not check the API servers."""
+
+    # The ConfigMap in which the policy file is published for API servers.
     lacks_rights: bool = False
-    """Whether it may not even read the ConfigMap. A write can also be denied by a quota or by admission."""
+    """Whether the operator may not even read it. A write alone can also be denied by a quota or admission."""
     config_map: Json | None = None
     config_map_error: EtcdmaintError | None = None
     corrected_file: PolicyFile | None = None
-    """What has replaced a published file with which no API server starts."""
+    """What CORRECT_FILE has written in place of a published file with which no API server starts."""
 
+    # The gateways, which read their policy from a key in etcd.
     wrote_gateway_policy: bool = False
-    """Whether this process may have written the gateways' policy. The status may not show that yet."""
+    """Whether this process may have written that key. The status may not show that yet."""
     gateways: GatewaysStatus | None = None
     """`status.gateways`: what the gateways compress, and how many API servers read through them."""
     gateways_converged: Condition | None = None
-    """Whether the gateways apply the policy, and all API servers read through them."""
+    """Whether the gateways apply the policy, and all API servers use them. Set by WRITE_GATEWAY_POLICY."""
     gateway_keys: GatewayKeys | None = None
     """The gateways' keys in etcd, from before this reconcile's actions. None if they could not be read."""
 
+    # An API server before 1.38 can read compressed values only through a gateway. CHECK_READABLE checks that.
     resources_maybe_compressed: tuple[str, ...] = ()
-    """The resources to look into, if an API server may be unable to read frames."""
+    """The resources to check. If it is empty, the check is skipped."""
     resources_found_compressed: tuple[str, ...] | None = None
-    """Those of them that hold frames now, and are not in the gateways' policy. None until that is checked."""
+    """Those that do have compressed values, and are not in the gateways' policy. None until checked."""
     readable: Condition | None = None
-    """Set only if an API server cannot read the stored frames, or if that is not known."""
+    """The condition Readable, which exists only as False or Unknown. None means that no problem is known."""
 
+    # The API servers that compress by themselves.
     api_servers: ApiServerSet | None = None
-    """All API servers, with their files. None unless they can compress, or a migration is asked for."""
+    """Each one's release and loaded file. None unless they can compress, or the spec enables a migration."""
     converged: Condition | None = None
-    """Whether every API server has loaded this policy's file."""
+    """Whether every API server has loaded this policy's file. If it is None, CHECK_CONVERGED finds out."""
     survives_upgrade: Condition | None = None
     """Whether the API servers keep their flags for compression at the next `kubeadm upgrade`."""
     fits: Condition | None = None
-    """Whether etcd has room for the values that this policy stores uncompressed."""
+    """Whether etcd has room for the values that this policy decompresses. CHECK_FITS measures it."""
     fits_expired: bool = False
     """Whether `fits` has to be measured again."""
 
+    # The migration as a whole.
     may_create_migrations: bool = False
     """Whether this is the one object for which the chart allows StorageVersionMigrations."""
     stuck_seconds: float = 900.0
@@ -121,30 +131,47 @@ class RolloutState:
     migration_error: EtcdmaintError | None = None
     """Why an action on the API servers or the migration has failed in this reconcile."""
     is_reconfirmed: bool = False
-    """Whether the spec was still current, and loaded by all API servers, when they were asked again."""
+    """Whether CONFIRM has found the spec unchanged, and its file still loaded by all API servers.
+
+    A reconcile can last minutes, so this is checked just before a migration is planned or a rewrite starts.
+    """
     revision: int = 0
-    """etcd's revision: before the scan for `plan`, and otherwise after all that was read."""
+    """etcd's revision, as last read by PLAN (before its scan), READ_PROGRESS or SCAN_RESOURCE (after theirs).
+
+    It is stored in the status, to record when the migration began or when a resource was finished.
+    """
     plan: tuple[ResourcePlan, ...] = ()
+    """The resources that PLAN has found to need a rewrite, with their sizes."""
     served_resources: frozenset[str] = frozenset()
     """The resources that the API server serves, among those of the plan or the next pending one."""
     migrations: Mapping[str, Json] | None = None
-    """All StorageVersionMigrations by name. None where the kind is not served."""
-    next_resource_plan: ResourcePlan | None = None
-    """The next resource's size, perhaps from an earlier reconcile. None after a scan: it needs no rewrite."""
-    companion_candidates: tuple[ResourcePlan, ...] = ()
-    """The small resources that follow the next one, and that a StorageVersionMigration would not change."""
-    usage: QuotaUsage | None = None
-    migration_risk: Condition | None = None
-    """Why a StorageVersionMigration could change objects of the next resource."""
-    written: tuple[int, int] = (0, 0)
-    """How many objects of the next resource are written again, and how many there are."""
-    migration_skipped_objects: bool = False
-    """Whether its StorageVersionMigration has skipped objects of the next resource, so that frames are left."""
-    is_compacted: bool = False
-    """Whether etcd is compacted up to the end of the migration's writes."""
-    defrag: RunState | None = None
-    """The state of the EtcdDefrag that ends the migration, once that exists."""
+    """All StorageVersionMigrations by name, from READ_PROGRESS. It leaves None if that kind is not served."""
 
+    # The next resource to migrate, which is the first in `status.migration.pending`.
+    next_resource_plan: ResourcePlan | None = None
+    """How much a rewrite of the resource would write.
+
+    Before SCAN_RESOURCE, it is the result of an earlier reconcile, or None if there is none. After that action,
+    None means that no value needs a rewrite.
+    """
+    companion_candidates: tuple[ResourcePlan, ...] = ()
+    """Small pending resources that are safe to migrate at the same time. Set by FIND_COMPANIONS."""
+    usage: QuotaUsage | None = None
+    """How full etcd's quota is. Set by MEASURE_ROOM. The slow SCAN_RESOURCE and FIND_COMPANIONS reset it."""
+    migration_risk: Condition | None = None
+    """Why a StorageVersionMigration could change the objects, if FIND_RISK has found a cause, now or before."""
+    written: tuple[int, int] = (0, 0)
+    """How many objects have been rewritten, and how many there are in all. Set by COUNT_WRITTEN."""
+    migration_skipped_objects: bool = False
+    """Whether FIND_SKIPPED has found objects that the StorageVersionMigration has left compressed."""
+
+    # The end of the migration, which gives the space of the old values back.
+    is_compacted: bool = False
+    """Whether CHECK_COMPACTED has found etcd compacted up to the migration's last write."""
+    defrag: RunState | None = None
+    """The state of the final EtcdDefrag, once that exists."""
+
+    # The audit: a regular scan that counts the stored values, compressed and not.
     audit: AuditStatus | None = None
     """The last completed audit."""
     audit_failure: EtcdmaintError | None = None
@@ -169,13 +196,15 @@ class RolloutState:
 
     @property
     def gateways_changed_revision(self) -> int:
-        """The revision before which an audit is outdated for gateways.
+        """The revision at which gateways got their policy, or a command last rewrote values directly in etcd.
 
-        That is when a command last rewrote values in etcd, or when gateways got the policy by which they
-        compress, whichever is later.
+        It is the later of the two, or 0. An audit of an earlier revision may not show what is left to compress.
         """
-        policy = self.gateways.policy_revision if self.gateways and self.gateways.compressed else 0
-        return max(policy or 0, self.gateway_keys.last_rewrite_revision if self.gateway_keys else 0)
+        policy_revision = 0
+        if self.gateways and self.gateways.compressed:
+            policy_revision = self.gateways.policy_revision or 0
+        rewrite_revision = self.gateway_keys.last_rewrite_revision if self.gateway_keys else 0
+        return max(policy_revision, rewrite_revision)
 
     @property
     def config_map_name(self) -> str:

@@ -1,10 +1,14 @@
-"""Builds the status of a StorageCompressionConfiguration from what was observed and decided. Pure.
+"""Builds the status of a StorageCompressionConfiguration from what was observed and decided. Does no I/O.
 
-`decision.decide` calls `build_report` with `state`, the observation of one reconcile. An *audit* is the
-operator's regular count of the stored values by their form.
+The conditions answer two questions. Is the compression policy in effect? Valid, Published, Converged, Readable
+and Migrated say so, and Ready sums them up. What does etcd hold? Audited, Damaged and Reversible say so, from
+the last audit, which is the operator's regular scan of the stored values.
 
-The *fleet* is all API servers. They compress by a policy file from Kubernetes 1.38 on. Before that, *gateways*
-do: proxies in front of etcd. Either have *converged* once all of them apply the policy.
+The policy is applied by API servers from Kubernetes 1.38 on, and before that by gateways, which are proxies in
+front of etcd. Either have converged once all of them apply it, and Converged is about one or the other.
+
+`build_report` assembles the status, and the other functions each build a part. A condition whose `status` is
+None is Unknown. A condition that is itself None does not apply, and is left out.
 """
 
 from __future__ import annotations
@@ -62,9 +66,9 @@ REASONS_NEEDING_A_PERSON: Final = frozenset(
 )
 """Reasons of a migration that are worth a warning."""
 
-_MAX_NAMED: Final = 5
+_MAX_DAMAGED_RESOURCES_NAMED: Final = 5
 # The conditions that rest on an audit, each with the status that means all is well.
-_GOOD_NEWS: Final = {
+_HEALTHY_AUDIT_STATUS: Final = {
     CompressionCondition.AUDITED: True,
     CompressionCondition.DAMAGED: False,
     CompressionCondition.REVERSIBLE: True,
@@ -82,79 +86,87 @@ class StatusReport:
 
 def build_report(
     state: RolloutState,
+    *,
     server: ApiServerStatus | Condition,
     published: Condition,
     file_hash: str | None,
-    gateways: Condition | None,
-    converged: Condition | None,
+    gateways_converged: Condition | None,
+    servers_converged: Condition | None,
     migration: MigrationStatus | None,
 ) -> StatusReport:
-    """Build the status. `gateways` and `converged` are Converged of the gateways and of the API servers.
-
-    `server` is the API server's release, or why it is not known. `published` says whether the ConfigMap has the
-    policy file. Ready is the first of Valid and the `needed` conditions that is not True, or else True. A
-    condition's status None stands for Unknown.
-    """
+    """Build the status. `server` is the API server's release, or a condition that says why it is not known."""
     file = state.policy_file
-    etcd = state.etcd
-    fleet = state.api_servers
-    audit = state.audit
-    has_etcd = file.spec is not None and file.spec.cluster_ref is not None
-    # An audit of another etcd says nothing about this one.
-    if not has_etcd or (audit and etcd.cluster_id not in (None, audit.cluster_id)):
-        audit = None
-    rollout = rollout_conditions(state, converged, migration)
-    if gateways:
-        rollout.setdefault(CompressionCondition.CONVERGED, gateways)
-    if readable := _readable(state):
+    audit = _audit_of_this_etcd(state)
+    uses_gateways = gateways_converged is not None
+
+    rollout = rollout_conditions(state, servers_converged, migration)
+    if gateways_converged:
+        rollout.setdefault(CompressionCondition.CONVERGED, gateways_converged)
+    readable = _readable_condition(state)
+    if readable:
         rollout[CompressionCondition.READABLE] = readable
-    # Gateways do not read the ConfigMap.
-    needed = (
+
+    # Ready repeats the first condition that is not True, so the order decides which problem it shows.
+    needed_for_ready = (
         readable,
         rollout.get(CompressionCondition.CONVERGED),
-        None if gateways else published,
+        None if uses_gateways else published,  # Gateways do not read the ConfigMap.
         rollout.get(CompressionCondition.MIGRATED),
     )
-    failure = etcd.fault or state.audit_failure
+    ready = combine_into_ready(file.valid, *filter(None, needed_for_ready))
+    audit_failure = state.etcd.fault or state.audit_failure
     conditions = {
-        CompressionCondition.READY: with_next_step(
-            state, combine_into_ready(file.valid, *filter(None, needed))
-        ),
+        CompressionCondition.READY: with_next_step(state, ready),
         CompressionCondition.VALID: file.valid,
         CompressionCondition.PUBLISHED: published,
         CompressionCondition.AUDITED: audited_condition(
-            file.spec, audit, failure, etcd.why_not_proven_own
+            file.spec, audit, audit_failure, state.etcd.why_not_proven_own
         ),
         CompressionCondition.DAMAGED: damaged_condition(audit),
         **rollout,
     }
     if audit is not None and audit.reversible is not None:
-        framed = fleet.resources_seen_compressed if fleet else ()
-        conditions[CompressionCondition.REVERSIBLE] = reversible_condition(audit, framed)
-    conditions |= _overdue(state, audit, conditions)
+        seen_compressed = state.api_servers.resources_seen_compressed if state.api_servers else ()
+        conditions[CompressionCondition.REVERSIBLE] = reversible_condition(audit, seen_compressed)
+    conditions |= _outdated_audit_conditions(state, audit, conditions)
+
     status = StorageCompressionStatus(
         observed_generation=state.generation,
-        cluster_id=etcd.cluster_id,
+        cluster_id=state.etcd.cluster_id,
         config_map=state.config_map_name if file_hash else None,
         hash=file_hash,
         api_server=server if isinstance(server, ApiServerStatus) else None,
         last_audit=audit,
         gateways=state.gateways,
-        api_servers=server_rows(fleet, file.policy) if fleet else None,
+        api_servers=server_rows(state.api_servers, file.policy) if state.api_servers else None,
         migration=migration,
     )
-    # Ready only repeats another condition, and gateways do not need Published. Neither is worth an Event then.
-    without_event = (
-        CompressionCondition.READY,
-        CompressionCondition.PUBLISHED if gateways else None,
-    )
-    warnings = (kind for kind, each in conditions.items() if is_warning(kind, each))
-    return StatusReport(
-        status, conditions, tuple(kind for kind in warnings if kind not in without_event)
+    return StatusReport(status, conditions, _warnings(conditions, uses_gateways=uses_gateways))
+
+
+def _audit_of_this_etcd(state: RolloutState) -> AuditStatus | None:
+    """Return the last audit, unless the spec now refers to another etcd, or to none."""
+    spec = state.policy_file.spec
+    if spec is None or spec.cluster_ref is None or state.audit is None:
+        return None
+    is_other_etcd = state.etcd.cluster_id not in (None, state.audit.cluster_id)
+    return None if is_other_etcd else state.audit
+
+
+def _warnings(
+    conditions: dict[CompressionCondition, Condition], *, uses_gateways: bool
+) -> tuple[CompressionCondition, ...]:
+    """Return the types of the conditions that are worth a Warning Event."""
+    # Ready only repeats another condition, and gateways do not need the ConfigMap.
+    ignored = {CompressionCondition.READY}
+    if uses_gateways:
+        ignored.add(CompressionCondition.PUBLISHED)
+    return tuple(
+        kind for kind, each in conditions.items() if kind not in ignored and is_warning(kind, each)
     )
 
 
-def _readable(state: RolloutState) -> Condition | None:
+def _readable_condition(state: RolloutState) -> Condition | None:
     """Return the condition Readable. While etcd cannot be asked, the last one stays, as False or Unknown."""
     last = find_condition(state.status_at_start.conditions, CompressionCondition.READABLE)
     if last and state.etcd.fault:
@@ -163,12 +175,15 @@ def _readable(state: RolloutState) -> Condition | None:
     return state.readable
 
 
-def _overdue(
+def _outdated_audit_conditions(
     state: RolloutState,
     audit: AuditStatus | None,
     conditions: dict[CompressionCondition, Condition],
 ) -> dict[CompressionCondition, Condition]:
-    """Return as Unknown the good conditions of an audit whose successor is a day late. Bad ones stay."""
+    """Return Unknown in place of an audit's healthy conditions, if the next audit is a day overdue.
+
+    An old audit no longer proves that all is well. A problem that it has found stays in the status.
+    """
     interval = state.policy_file.spec.audit.interval if state.policy_file.spec else 0
     if not (audit and audit.completed_at):
         return {}
@@ -178,80 +193,94 @@ def _overdue(
     message = f"the last audit ended at {format_time(audit.completed_at)}: {step}"
     return {
         kind: Condition(None, "AuditOutdated", message)
-        for kind, good in _GOOD_NEWS.items()
-        if kind in conditions and conditions[kind].status is good
+        for kind, healthy_status in _HEALTHY_AUDIT_STATUS.items()
+        if kind in conditions and conditions[kind].status is healthy_status
     }
 
 
 def rollout_conditions(
     state: RolloutState, converged: Condition | None, migration: MigrationStatus | None
 ) -> dict[CompressionCondition, Condition]:
-    """Return the conditions about API servers that compress. Gateways give Converged until those take over."""
+    """Return those of SurvivesUpgrade, Converged, Fits and Migrated that apply to the API servers.
+
+    SurvivesUpgrade says whether they keep their flags at `kubeadm upgrade`. Fits says whether etcd has room for
+    the values that the policy decompresses.
+    """
     spec = state.policy_file.spec
     conditions = {}
     if state.survives_upgrade:
         conditions[CompressionCondition.SURVIVES_UPGRADE] = state.survives_upgrade
     if spec is None or converged is None:
         return conditions
-    taken_over = converged.status and state.policy_file.policy.compresses
-    # An API server that compresses and also reads through a gateway (BEHIND_GATEWAY) is always reported.
-    if spec.gateway is None or taken_over or converged.reason == BEHIND_GATEWAY:
+
+    # If the spec has gateways, Converged is left to them until the API servers compress by themselves. But an
+    # API server that compresses and still reads through a gateway is always reported.
+    have_servers_taken_over = converged.status and state.policy_file.policy.compresses
+    if spec.gateway is None or have_servers_taken_over or converged.reason == BEHIND_GATEWAY:
         conditions[CompressionCondition.CONVERGED] = converged
-    complete = migration is not None and migration.phase is MigrationPhase.COMPLETE
-    # Fits says whether etcd has room for the values that grow. While an API server is away, the room is not
-    # measured again, so an expired True is left out.
-    is_outdated = state.fits_expired and state.api_servers and state.api_servers.fault
-    if state.fits and not complete and not (state.fits.status and is_outdated):
-        conditions[CompressionCondition.FITS] = state.fits
+
+    is_migrated = migration is not None and migration.phase is MigrationPhase.COMPLETE
+    if state.fits and not is_migrated:
+        # The room is not measured again while an API server does not answer, so an old True may be wrong.
+        is_overdue = state.fits_expired and state.api_servers and state.api_servers.fault
+        if not (state.fits.status and is_overdue):
+            conditions[CompressionCondition.FITS] = state.fits
+
     if migration and spec.migration.enabled:
-        migrated = Condition(complete, migration.reason, migration.message)
+        migrated = Condition(is_migrated, migration.reason, migration.message)
         conditions[CompressionCondition.MIGRATED] = migrated
     return conditions
 
 
-def is_warning(kind: CompressionCondition, said: Condition) -> bool:
+def is_warning(kind: CompressionCondition, condition: Condition) -> bool:
     """Whether a condition is worth an Event."""
     if kind is CompressionCondition.MIGRATED:
-        return said.reason in REASONS_NEEDING_A_PERSON
+        return condition.reason in REASONS_NEEDING_A_PERSON
     if kind in (CompressionCondition.FITS, CompressionCondition.SURVIVES_UPGRADE):
-        return not said.status
-    if said.reason in (SECRETS_SELECTED, UNKNOWN_RESOURCE):
+        return not condition.status
+    if condition.reason in (SECRETS_SELECTED, UNKNOWN_RESOURCE):
         return True
-    # Damaged is bad if True. All others are bad if False.
-    return said.status is (kind is CompressionCondition.DAMAGED)
+    if kind is CompressionCondition.DAMAGED:
+        return condition.status is True
+    return condition.status is False
 
 
 def audited_condition(
     spec: StorageCompressionSpec | None,
     audit: AuditStatus | None,
     failure: EtcdmaintError | None,
-    unproven: str,
+    why_not_proven_own: str,
 ) -> Condition:
     """Return the condition Audited: whether the stored values were counted, and whether the count is exact.
 
-    `failure` is what keeps them from being counted. `unproven` says why the etcd may be another API server's.
+    `failure` is what keeps them from being counted. `why_not_proven_own` says why the etcd may belong to
+    another API server, or is "".
     """
     if spec is None or spec.cluster_ref is None:
         return Condition(None, "NoClusterRef", "spec.clusterRef is left out: nothing is counted")
-    old_count = ""
+    kept_count_note = ""
     if audit is not None and audit.completed_at is not None:
-        old_count = f"; the count of {format_time(audit.completed_at)} is kept"
+        kept_count_note = f"; the count of {format_time(audit.completed_at)} is kept"
     if not spec.audit.interval:
-        return Condition(None, "AuditOff", f"spec.audit.interval is 0{old_count}")
+        return Condition(None, "AuditOff", f"spec.audit.interval is 0{kept_count_note}")
     if failure is not None:
-        return Condition(False, failure.reason, f"{failure}{old_count}")
+        return Condition(False, failure.reason, f"{failure}{kept_count_note}")
     if audit is None:
         return Condition(None, "AuditPending", "nothing has been counted yet")
-    if newer := sum(
-        each.values for each in audit.forms if each.form == ValueContent.NEWER.name.lower()
-    ):
+    newer_form = ValueContent.NEWER.name.lower()
+    newer_values = sum(each.values for each in audit.forms if each.form == newer_form)
+    if newer_values:
         return Condition(
             False,
             "NewerFormat",
-            f"a newer release has compressed {newer} of {audit.values} values. They are intact, but this "
-            "release cannot read them: upgrade etcdmaint",
+            f"a newer release has compressed {newer_values} of {audit.values} values. They are intact, but "
+            "this release cannot read them: upgrade etcdmaint",
         )
-    caveat = f". Another API server may use this etcd: {unproven}" if unproven else ""
+    caveat = (
+        f". Another API server may use this etcd: {why_not_proven_own}"
+        if why_not_proven_own
+        else ""
+    )
     if audit.consistent:
         message = f"{audit.values} values at revision {audit.last_revision}{caveat}"
         return Condition(True, "Consistent", message)
@@ -263,13 +292,15 @@ def audited_condition(
     )
 
 
-def reversible_condition(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
+def reversible_condition(audit: AuditStatus, seen_compressed: Collection[str] = ()) -> Condition:
     """Return the condition Reversible: whether etcd has room to store everything uncompressed.
 
-    `framed` names the resources that API servers have compressed.
+    `seen_compressed` names the resources that API servers have compressed.
     """
     encrypted = [
-        r.resource for r in audit.resources if r.resource in framed and "encrypted" in r.forms
+        r.resource
+        for r in audit.resources
+        if r.resource in seen_compressed and "encrypted" in r.forms
     ]
     if audit.reversible and encrypted:
         message = f"{format_list(encrypted)} are encrypted: their uncompressed size is not known"
@@ -291,10 +322,15 @@ def damaged_condition(audit: AuditStatus | None) -> Condition:
         message = f"none of {audit.values} values is damaged; encrypted values were not decrypted"
         return Condition(False, "NoneFound", message)
     counts = [f"{row.resource} {row.damaged}" for row in audit.resources if row.damaged]
-    more = f" and {len(counts) - _MAX_NAMED} more" if len(counts) > _MAX_NAMED else ""
+    more = (
+        f" and {len(counts) - _MAX_DAMAGED_RESOURCES_NAMED} more"
+        if len(counts) > _MAX_DAMAGED_RESOURCES_NAMED
+        else ""
+    )
+    named = ", ".join(counts[:_MAX_DAMAGED_RESOURCES_NAMED])
     return Condition(
         True,
         "DamagedValues",
-        f"{audit.damaged} of {audit.values} values cannot be read ({', '.join(counts[:_MAX_NAMED])}{more}): "
+        f"{audit.damaged} of {audit.values} values cannot be read ({named}{more}): "
         "`etcdmaint storage scan` names their keys",
     )

@@ -1,20 +1,18 @@
-"""Decides who rewrites the next resource of a migration, and when that is done. Pure.
+"""Decides how the first resource in a migration's queue, `status.pending`, is rewritten. Does no I/O.
 
-The operator uses Kubernetes' StorageVersionMigration, but only if all of the resource fits into etcd at once,
-and no object can change. Otherwise the migration is blocked until a person runs `etcdmaint compression
-migrate`. *Companions* are small resources whose StorageVersionMigrations start together with the next one.
+Kubernetes' StorageVersionMigration rewrites all objects of a resource without regard to etcd's quota, and
+through admission, which may change them. So the operator creates one only if the whole resource fits into the
+free quota (the room), and no object can change. Otherwise a person has to run `etcdmaint compression migrate`,
+which writes in batches and checks each object. Small resources further down the queue may be started together
+with the first one, as its companions.
 
-`migration.next_step` calls `decide_next_resource` with `state`, the observation of one reconcile. Each function
-returns the migration's new status, and the action that the operator has to take first, or None.
+`decide_next_resource` finds out where the resource stands. `_start_if_safe` starts its StorageVersionMigration,
+`_follow_migration` watches it, and `_finish_resource` takes the resource off the queue. After a failure,
+`_defer` moves it to the end of the queue, so that it does not hold up the others.
 
-Each action in `state.completed_actions` has left its result in `state`. SCAN_RESOURCE sets
-`next_resource_plan`: what the resource would write, or None if no value of it needs a rewrite. MEASURE_ROOM
-sets `usage`, and FIND_RISK sets `migration_risk`: why the objects could change.
-A *deferred* resource has been moved to the end of `status.pending`.
-
-A function that lacks a result returns the action for it, and is called again once that is done. *Room* is free
-space in etcd's quota. `state.migrations` has the StorageVersionMigrations by name, or is None if the API server
-does not serve that kind. `migration_succeeded` returns None for one that has not ended.
+Each of them returns the new status, and an action if it lacks a fact or needs a write. The controller carries
+the action out, adds it to `state.completed_actions` and its result to `state`, and asks again from the top. So
+the checks in a function are also the order of its actions.
 """
 
 from __future__ import annotations
@@ -39,7 +37,7 @@ from etcdmaint.rollout.reconcile.actions import (
     has_command_finished_resource,
     request_confirmation,
 )
-from etcdmaint.rollout.reconcile.advice import connection_flag
+from etcdmaint.rollout.reconcile.gateway_advice import connection_flag
 from etcdmaint.rollout.reconcile.observation import (
     RolloutState,
     migrate_command_receipt,
@@ -53,40 +51,47 @@ _WEBHOOK_WAIT_SECONDS: Final = 60.0
 def decide_next_resource(state: RolloutState, status: MigrationStatus) -> MigrationStep:
     """Return the next step for the first pending resource."""
     resource = status.pending[0]
+    # `etcdmaint compression migrate` reports in an annotation when it has rewritten all or part of a resource.
     receipt = migrate_command_receipt(state.obj)
-    # The command has reported in an annotation, the receipt, that it has rewritten all or part of the resource.
     if has_command_finished_resource(status, receipt):
-        return _finish_resource(state, status, whole=receipt == status.done_annotation_value)
-    name = migration_child_name(state.obj, status, resource)
-    started = _started_companions(state, status)
-    if started and name not in (state.migrations or ()):
-        # Companions have started, and their writes take the room. So no command or other migration may begin.
-        pending = (*started, *(each for each in status.pending if each not in started))
+        return _finish_resource(state, status, is_complete=receipt == status.done_annotation_value)
+    migration_name = migration_child_name(state.obj, status, resource)
+    companions = _started_companions(state, status)
+    if companions and migration_name not in (state.migrations or ()):
+        # Companions have started, but this resource has not. Their writes use up the room, so nothing else may
+        # begin yet. Move them to the front of the queue, to be followed to their end first.
+        pending = (*companions, *(each for each in status.pending if each not in companions))
         fields = {"pending": pending, "written": None, "written_at": None}
-        message = f"StorageVersionMigrations migrate {format_list(started)}"
+        message = f"StorageVersionMigrations migrate {format_list(companions)}"
         return enter_phase(status, MigrationPhase.MIGRATING, "Running", message, **fields)
     if resource not in state.served_resources:
-        if RolloutAction.SCAN_RESOURCE not in state.completed_actions:
+        # Nobody can rewrite the resource. That is a failure only if any of its values needs a rewrite.
+        if not _is_scanned(state):
             return status, RolloutAction.SCAN_RESOURCE
-        if state.next_resource_plan is None:
+        if _is_nothing_to_rewrite(state):
             return _finish_resource(state, status)
         message = f"the API server does not serve {resource}: serve a version of it again"
         return _defer(status, MigrationPhase.FAILED, "ResourceNotServed", message)
     if not state.may_create_migrations:
-        # Tenants can create this kind, and a StorageVersionMigration writes in every namespace.
-        message = f"the chart's compression.migrationObject is not this object: set it, or {_by_hand(state)}"
+        # Tenants can create a StorageCompressionConfiguration, but a StorageVersionMigration writes in every
+        # namespace. So only the one object that the chart names may cause one.
+        message = (
+            "the chart's compression.migrationObject is not this object: set it, or "
+            f"{_batches_advice(state)}"
+        )
         return enter_phase(status, MigrationPhase.BLOCKED, "NotAllowed", message)
     if state.migrations is None:
-        message = f"the API server does not serve {MIGRATIONS.api_version}: {_by_hand(state)}"
+        message = (
+            f"the API server does not serve {MIGRATIONS.api_version}: {_batches_advice(state)}"
+        )
         return enter_phase(status, MigrationPhase.BLOCKED, "NotServed", message)
-    if name in state.migrations:
-        return _follow(state, status, name, state.migrations[name])
-    if running := [
-        other for other, obj in state.migrations.items() if migration_succeeded(obj) is None
-    ]:
+    if migration_name in state.migrations:
+        return _follow_migration(state, status, migration_name, state.migrations[migration_name])
+    running = [name for name, migration in state.migrations.items() if _is_running(migration)]
+    if running:
         message = f"StorageVersionMigration {running[0]} has to end first"
         return enter_phase(status, MigrationPhase.WAITING, "OtherMigration", message)
-    return _begin(state, status, name)
+    return _start_if_safe(state, status, migration_name)
 
 
 def _started_companions(state: RolloutState, status: MigrationStatus) -> dict[str, Json]:
@@ -100,16 +105,20 @@ def _started_companions(state: RolloutState, status: MigrationStatus) -> dict[st
     }
 
 
-def _begin(state: RolloutState, status: MigrationStatus, name: str) -> MigrationStep:
+def _start_if_safe(state: RolloutState, status: MigrationStatus, name: str) -> MigrationStep:
     """Start a StorageVersionMigration, but only if all of it fits and it changes no object.
 
-    Once it runs, nothing stops its pass over the objects.
+    Once it runs, nothing stops its pass over the objects, so all checks come before.
+
+    The reasons to refuse are tested first, because a risk or a size that an earlier reconcile has found is
+    enough to refuse, and saves a scan. Starting needs fresh facts, which the later actions gather. After each
+    of them this function runs again, so the fresh facts pass through the same tests.
     """
     resource = status.pending[0]
     if risk := state.migration_risk:
-        message = f"{risk.message}. Run {_command(state)}, which checks each object"
+        message = f"{risk.message}. Run {_migrate_command(state)}, which checks each object"
         return _defer(status, MigrationPhase.BLOCKED, risk.reason, message)
-    if state.next_resource_plan and state.usage is None:
+    if _needs_room_measured(state):
         return status, RolloutAction.MEASURE_ROOM
     if state.next_resource_plan and _lacks_room(state):
         reason = "NoRoom"
@@ -118,12 +127,12 @@ def _begin(state: RolloutState, status: MigrationStatus, name: str) -> Migration
         if state.next_resource_plan.unread_encrypted:
             reason = "SizeUnknown"
             why = f"{resource} are encrypted, and etcd may have no room to write all at once"
-        return enter_phase(status, MigrationPhase.BLOCKED, reason, f"{why}: {_by_hand(state)}")
-    # A size from an earlier reconcile suffices to refuse, but not to begin.
-    # After a scan, the room is measured again.
-    if RolloutAction.SCAN_RESOURCE not in state.completed_actions:
+        return enter_phase(
+            status, MigrationPhase.BLOCKED, reason, f"{why}: {_batches_advice(state)}"
+        )
+    if not _is_scanned(state):
         return status, RolloutAction.SCAN_RESOURCE
-    if state.next_resource_plan is None:
+    if _is_nothing_to_rewrite(state):
         return _finish_resource(state, status)
     if RolloutAction.FIND_RISK not in state.completed_actions:
         return status, RolloutAction.FIND_RISK
@@ -138,26 +147,24 @@ def _begin(state: RolloutState, status: MigrationStatus, name: str) -> Migration
     return enter_phase(status, MigrationPhase.MIGRATING, "Running", message, written_at=None)
 
 
-def _follow(
+def _follow_migration(
     state: RolloutState, status: MigrationStatus, name: str, migration: Json
 ) -> MigrationStep:
     """Report how far the StorageVersionMigration is, and handle one that has ended or is stuck."""
     resource = status.pending[0]
-    result = migration_succeeded(migration)
-    # Its own message is not repeated: it may quote an object.
-    hint = f"see `kubectl describe storageversionmigration {name}`"
-    if result:
-        return _verify(state, status, name)
-    if result is False:
+    has_succeeded = migration_succeeded(migration)  # None while it runs.
+    if has_succeeded:
+        return _finish_unless_objects_skipped(state, status, name)
+    if has_succeeded is False:
         message = (
-            f"the migration of {resource} has failed: {hint}, and delete it to try again. "
-            f"{_lists_refused(state)}"
+            f"the migration of {resource} has failed: {_describe_advice(name)}, and delete it to try again. "
+            f"{_refused_objects_advice(state)}"
         )
         return _defer(status, MigrationPhase.FAILED, "MigrationFailed", message)
     if RolloutAction.COUNT_WRITTEN not in state.completed_actions:
         return status, RolloutAction.COUNT_WRITTEN
-    written, values = state.written
-    message = f"StorageVersionMigration {name}: {written} of {values} {resource} are written"
+    written, total = state.written
+    message = f"StorageVersionMigration {name}: {written} of {total} {resource} are written"
     # Restart the wait for progress if there is progress, or if the stored time is missing or in the future.
     latest_plausible = state.now + timedelta(seconds=CLOCK_SKEW_SECONDS)
     if (
@@ -167,29 +174,37 @@ def _follow(
     ):
         progress = {"written": written, "written_at": state.now}
         return enter_phase(status, MigrationPhase.MIGRATING, "Running", message, **progress)
-    at_webhook = waits_for_webhook(migration)
-    limit = min(state.stuck_seconds, _WEBHOOK_WAIT_SECONDS) if at_webhook else state.stuck_seconds
-    if (state.now - status.written_at).total_seconds() <= limit:
+    is_held_by_webhook = waits_for_webhook(migration)
+    max_idle_seconds = state.stuck_seconds
+    if is_held_by_webhook:
+        max_idle_seconds = min(max_idle_seconds, _WEBHOOK_WAIT_SECONDS)
+    if (state.now - status.written_at).total_seconds() <= max_idle_seconds:
         return enter_phase(status, MigrationPhase.MIGRATING, "Running", message)
-    # It is stuck. From now on only its own room is watched, so its companions are stopped. They begin again
-    # when their room is measured.
-    has_running_companions = any(
-        migration_succeeded(each) is None for each in _started_companions(state, status).values()
-    )
+    return _handle_stuck(state, status, name, is_held_by_webhook=is_held_by_webhook)
+
+
+def _handle_stuck(
+    state: RolloutState, status: MigrationStatus, name: str, *, is_held_by_webhook: bool
+) -> MigrationStep:
+    """Report a StorageVersionMigration that writes nothing, and keep it from filling etcd later.
+
+    Kubernetes keeps retrying, so the writes may resume at any time, when the room that was measured at the
+    start is long gone. So the room is measured again, and the migration is deleted if it no longer fits. That
+    check covers only this resource, so its companions are stopped. They start again after a check of their own.
+    """
+    resource = status.pending[0]
+    has_running_companions = any(map(_is_running, _started_companions(state, status).values()))
     if has_running_companions and RolloutAction.STOP_COMPANIONS not in state.completed_actions:
         return status, RolloutAction.STOP_COMPANIONS
-    # It may go on at any time, so it is deleted once the room that it began with is gone.
-    if (
-        state.next_resource_plan is None
-        and RolloutAction.SCAN_RESOURCE not in state.completed_actions
-    ):
+    if state.next_resource_plan is None and not _is_scanned(state):
         return status, RolloutAction.SCAN_RESOURCE
-    if state.next_resource_plan and state.usage is None:
+    if _needs_room_measured(state):
         return status, RolloutAction.MEASURE_ROOM
     if _lacks_room(state) and RolloutAction.STOP_MIGRATION not in state.completed_actions:
         return status, RolloutAction.STOP_MIGRATION
-    if at_webhook:
-        message = f"a webhook fails for {resource}: {hint}. {_lists_refused(state)}"
+    hint = _describe_advice(name)
+    if is_held_by_webhook:
+        message = f"a webhook fails for {resource}: {hint}. {_refused_objects_advice(state)}"
         return _defer(status, MigrationPhase.FAILED, "WebhookFailed", message)
     message = (
         f"the migration of {resource} has written nothing for {format_duration(state.stuck_seconds)}: "
@@ -198,7 +213,9 @@ def _follow(
     return enter_phase(status, MigrationPhase.MIGRATING, "MigrationStuck", message)
 
 
-def _verify(state: RolloutState, status: MigrationStatus, name: str) -> MigrationStep:
+def _finish_unless_objects_skipped(
+    state: RolloutState, status: MigrationStatus, name: str
+) -> MigrationStep:
     """Check that a StorageVersionMigration that has succeeded has left no compressed value that should be gone.
 
     Kubernetes skips an object whose update is answered with 404 or 409, as admission can do, and still
@@ -206,25 +223,53 @@ def _verify(state: RolloutState, status: MigrationStatus, name: str) -> Migratio
     """
     resource = status.pending[0]
     if state.policy_file.policy.rule_for(*group_and_plural(resource)).compresses:
-        return _finish_resource(state, status)  # Every release reads what stays uncompressed.
+        # A skipped object stays uncompressed, which does no harm, because every release can read it.
+        return _finish_resource(state, status)
     if RolloutAction.FIND_SKIPPED not in state.completed_actions:
         return status, RolloutAction.FIND_SKIPPED
     if not state.migration_skipped_objects:
         return _finish_resource(state, status)
-    message = f"StorageVersionMigration {name} has left some {resource} compressed. {_lists_refused(state)}"
+    message = (
+        f"StorageVersionMigration {name} has left some {resource} compressed. "
+        f"{_refused_objects_advice(state)}"
+    )
     return _defer(status, MigrationPhase.FAILED, "ObjectsSkipped", message)
 
 
-def _command(state: RolloutState) -> str:
+def _describe_advice(name: str) -> str:
+    """Point to a StorageVersionMigration. Its own message is not repeated, because it may quote an object."""
+    return f"see `kubectl describe storageversionmigration {name}`"
+
+
+def _migrate_command(state: RolloutState) -> str:
     return f"`etcdmaint compression migrate{connection_flag(state)}`"
 
 
-def _by_hand(state: RolloutState) -> str:
-    return f"run {_command(state)}, which migrates in batches"
+def _batches_advice(state: RolloutState) -> str:
+    return f"run {_migrate_command(state)}, which migrates in batches"
 
 
-def _lists_refused(state: RolloutState) -> str:
-    return f"{_command(state)} lists the refused objects, and migrates the others"
+def _refused_objects_advice(state: RolloutState) -> str:
+    return f"{_migrate_command(state)} lists the refused objects, and migrates the others"
+
+
+def _is_running(migration: Json) -> bool:
+    return migration_succeeded(migration) is None
+
+
+def _is_scanned(state: RolloutState) -> bool:
+    """Return whether this reconcile has scanned the resource, so that its size is fresh."""
+    return RolloutAction.SCAN_RESOURCE in state.completed_actions
+
+
+def _is_nothing_to_rewrite(state: RolloutState) -> bool:
+    """Return whether the scan has found that all values of the resource follow the policy already."""
+    return _is_scanned(state) and state.next_resource_plan is None
+
+
+def _needs_room_measured(state: RolloutState) -> bool:
+    """Return whether the resource's size is known, but not the free quota. SCAN_RESOURCE discards that."""
+    return state.next_resource_plan is not None and state.usage is None
 
 
 def _lacks_room(state: RolloutState) -> bool:
@@ -239,14 +284,14 @@ def _lacks_room(state: RolloutState) -> bool:
 
 
 def _finish_resource(
-    state: RolloutState, status: MigrationStatus, *, whole: bool = True
+    state: RolloutState, status: MigrationStatus, *, is_complete: bool = True
 ) -> MigrationStep:
-    """Go on to the next resource. One that is not `whole` counts as incomplete, and may still be compressed."""
+    """Take the resource off the queue. Unless `is_complete`, record that some objects were not rewritten."""
     resource = status.pending[0]
     pending = status.pending[1:]
     fields: dict[str, Any] = {"pending": pending, "migrated_revision": state.revision}
     fields |= {"written": None, "written_at": None}
-    if not whole:
+    if not is_complete:
         message = f"some {resource} were not rewritten"
         fields["incomplete"] = (*status.incomplete, resource)
         return enter_phase(

@@ -1,14 +1,9 @@
-"""Writes values again in batches that etcd has room for, for `compression migrate` and the rewrite in etcd.
+"""Writes etcd's values again without exceeding the quota, for the commands that compress or decompress them.
 
-Each new value takes room before a compaction frees the old one. So the loop writes what fits, makes room by a
-compaction and perhaps a defragmentation, and goes on. A *batch* is the writes between two compactions. It is
-sent in *portions*, and etcd is measured before each. The loop is in the base class `PortionWriter`,
-which calls the methods here. A batch that has written nothing, for example because a webhook refuses all
-objects, needs no compaction.
-
-The base class keeps `_written` (the values sent in this batch), `_grown` (the bytes in use that they have
-added), `_history` (the earlier revisions that are not compacted) and `_usage` (the last measurement).
-`_usage.bytes_below_quota` is by how many bytes the file is below the quota.
+Each new value takes space before a compaction frees the old one, so rewriting everything at once could raise
+NOSPACE. The values are therefore written in batches, with a compaction and perhaps a defragmentation between
+two of them. Other clients write too, so a batch's size is not fixed in advance. It is sent in small portions,
+etcd is measured before each, and the batch ends when not one more value fits.
 """
 
 from __future__ import annotations
@@ -68,39 +63,47 @@ class UnwrittenValues:
 
 @dataclass
 class BatchedRewrite(PortionWriter[PendingValue]):
-    """One rewrite of the values in `worklist`. `history` is the number of revisions that are not compacted.
+    """Rewrites the values in `worklist`, in their order. Call `run` once.
 
-    `measure` must include all that was written. `write` may return None if it has written every value.
+    The base class provides the loop, `_write_in_portions`, which calls the methods here like this:
 
-    The inherited `_write_in_portions` asks `_fitting`, which goes by `_room`, for the size of each portion, and
-    passes that to `_send`. If no value fits, it calls `_make_room`. `_refresh` stores the result of `_measure`
-    in `_usage`, and `_restart_after_compaction` also resets the batch's counts.
+        while values are left:
+            measure etcd into `_usage`, if anything was sent since the last time
+            if `_fitting` finds that some values fit: `_send` them, and count them in `_written`
+            else: `_make_room`
+
+    `_written` and `_grown` (the growth of dbSizeInUse) cover only the current batch. `_history` counts the
+    uncompacted revisions from before it. A compaction resets all three.
     """
 
     worklist: Worklist
     measure: Callable[[], Awaitable[QuotaUsage]]
+    """Measures etcd. The result must include all that was written."""
     write: Callable[[Sequence[PendingValue]], Awaitable[UnwrittenValues | None]]
+    """Writes a portion. It may return None if it has written every value."""
     room_maker: RoomMaker
     history: int
+    """The number of revisions that are not compacted at the start."""
     max_items_per_portion: int = PortionWriter.max_items_per_portion
 
     def __post_init__(self) -> None:
         super().__init__(self.history)
-        # The number of values that were sent, and whether etcd was defragmented since the last of them.
-        self._done = 0
+        # The values sent in all batches, which is also the index of the next one in the worklist.
+        self._total_sent = 0
+        # Whether etcd was defragmented since the last value was sent. Doing it again would gain nothing.
         self._is_defragmented = False
         # False if the last defragmentation has not shrunk the file. Only a lack of room then causes another.
         self._defragmenting_helps = True
-        self._pace = RewriteTimings()
-        self._batch_began = 0.0
+        self._timings = RewriteTimings()
+        self._batch_began_at = 0.0
         self._reset_batch()
 
     def _reset_batch(self) -> None:
         """Forget what the writes of the current batch have done."""
         # The old size of the values that were sent and not written. A compaction may copy them.
-        self._staying_bytes = 0
+        self._unwritten_old_bytes = 0
         self._changed_values = 0
-        self._has_written = False
+        self._has_stored_any = False
 
     async def run(self) -> None:
         """Write all values. Raises ClusterNotHealthy if no room can be made, and what the calls raise."""
@@ -111,16 +114,15 @@ class BatchedRewrite(PortionWriter[PendingValue]):
             await work.read_other_keys(maker.feed)
             await self._refresh()
         if not work.fits_at_once(self._usage):
-            # Refuse at once if not even a compaction that frees everything would help: it cannot shrink the
-            # file.
-            compacted = replace(self._usage, in_use=0, uncompacted_revisions=0)
-            # `end_of_batch` is 0 if not even one value fits.
-            if not (maker.defragment or work.end_of_batch(compacted, 0)):
+            # A compaction does not shrink the file. So if defragmenting is not allowed, and not one value would
+            # fit even after a compaction that frees everything, refuse before any history is dropped.
+            emptied = replace(self._usage, in_use=0, uncompacted_revisions=0)
+            if not maker.defragment and work.end_of_batch(emptied, 0) == 0:
                 raise self._no_room()
             if maker.announce:
                 maker.announce(work, self._usage)
             await self._begin_batch()
-        self._batch_began = _now()
+        self._batch_began_at = _now()
         await self._write_in_portions(work.values)
 
     async def _measure(self) -> QuotaUsage:
@@ -131,6 +133,7 @@ class BatchedRewrite(PortionWriter[PendingValue]):
 
     def _fitting(self, items: Sequence[PendingValue]) -> int:
         """Return how many of these values the next portion takes. At least one is tried, however large."""
+        # sizes[n - 1] is what the first n values take in etcd's file together.
         sizes = list(self._file_sizes(items))
         max_count = max(1, sum(size <= _MAX_PORTION_BYTES for size in sizes))
         return largest_count_that_fits(
@@ -138,41 +141,59 @@ class BatchedRewrite(PortionWriter[PendingValue]):
         )
 
     def _room(self, size: int, items: int) -> float:
-        """Return the bytes that can be written, if this batch gains so many `items` of `size` bytes in all."""
+        """Return the bytes that may still be written, if the next portion has `items` values of `size` bytes.
+
+        The compaction that ends the batch needs space too, because it copies the values that remain on the
+        pages that it frees. That space depends on the whole batch, so the portion is added to what was sent.
+        """
         work = self.worklist
-        first = self._done - self._written
-        end = self._done + items
-        # Another client's compaction hides the growth from the measurements.
-        written = max(self._grown, work.new_bytes(first, self._done) if work.has_exact_sizes else 0)
-        # Which values of the next portion are refused shows only afterwards.
-        staying = self._staying_bytes + work.old_bytes(self._done, end)
-        return work.writable_bytes(self._usage, first, end, written + size, staying)
+        batch_start = self._total_sent - self._written
+        portion_end = self._total_sent + items
+        # Another client's compaction can hide the growth from the measurements, so it is also computed.
+        computed_bytes = (
+            work.new_bytes(batch_start, self._total_sent) if work.has_exact_sizes else 0
+        )
+        batch_bytes = max(self._grown, computed_bytes) + size
+        # A refused value stays on its old page, so the compaction may copy it. Which values of this portion
+        # are refused shows only afterwards, so assume that all are.
+        staying_bytes = self._unwritten_old_bytes + work.old_bytes(self._total_sent, portion_end)
+        return work.writable_bytes(
+            self._usage, batch_start, portion_end, batch_bytes, staying_bytes
+        )
 
     async def _send(self, portion: Sequence[PendingValue]) -> None:
         unwritten = await self.write(portion) or UnwrittenValues()
-        for at, value in enumerate(portion, self._done):
+        for index, value in enumerate(portion, self._total_sent):
             if value.key in unwritten.keys:
-                self._staying_bytes += self.worklist.old_bytes(at, at + 1)
+                self._unwritten_old_bytes += self.worklist.old_bytes(index, index + 1)
             else:
-                self._has_written = True
+                self._has_stored_any = True
         self._changed_values += unwritten.changed
-        self._done += len(portion)
+        self._total_sent += len(portion)
         self._is_defragmented = False
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
-        """End the batch with a compaction. If there is nothing to compact, defragment once, or else raise."""
-        # Values were sent, but none of them was stored.
-        if self._written and not self._has_written:
+        """Make room for the first of the values that are `left`, or raise ClusterNotHealthy.
+
+        A compaction is tried first. If there is still no room, the loop calls this again, and with nothing left
+        to compact it defragments. If that does not help either, the next call raises.
+        """
+        is_batch_empty = self._written > 0 and not self._has_stored_any
+        has_revisions_to_compact = self._written > 0 or bool(self._history)
+        if is_batch_empty:
+            # For example, a webhook has refused all objects. The room that was set aside for them is free.
             self._drop_empty_batch()
             # Earlier history, or what other clients have written meanwhile, can still need a compaction.
             if not self._fitting(left[:1]):
                 await self._begin_batch()
-        elif self._written or self._history:
+        elif has_revisions_to_compact:
             await self._begin_batch()
-        elif self._is_defragmented or not await self._defragment():
+        elif self._is_defragmented:
             raise self._no_room()
-        else:
+        elif await self._defragment():
             self._is_defragmented = True
+        else:
+            raise self._no_room()
         return True
 
     def _drop_empty_batch(self) -> None:
@@ -185,12 +206,12 @@ class BatchedRewrite(PortionWriter[PendingValue]):
         self._usage = replace(self._usage, uncompacted_revisions=self._history)
         self._written = 0
         self._grown = 0
-        self._batch_began = _now()
+        self._batch_began_at = _now()
         self._reset_batch()
 
     async def _begin_batch(self) -> None:
         """Compact, measure again, and defragment if that saves batches."""
-        last_batch = self._written
+        last_batch_values = self._written
         paused_at = _now()
         if self.room_maker.feed:
             await self.worklist.read_other_keys(self.room_maker.feed)
@@ -198,31 +219,40 @@ class BatchedRewrite(PortionWriter[PendingValue]):
         self._reset_batch()
         await self._restart_after_compaction()
         if self._defragmenting_helps and is_worth_defragmenting(
-            self.worklist, self._usage, self._done, last_batch
+            self.worklist, self._usage, self._total_sent, last_batch_values
         ):
             self._is_defragmented = await self._defragment()
-        if last_batch:
-            self._pace.values += last_batch
-            self._pace.writing_seconds += paused_at - self._batch_began
-            self._pace.pauses += 1
-            self._pace.pause_seconds += _now() - paused_at
-            self._tell_time_left()
-        self._batch_began = _now()
+        if last_batch_values:
+            self._timings.values += last_batch_values
+            self._timings.writing_seconds += paused_at - self._batch_began_at
+            self._timings.pauses += 1
+            self._timings.pause_seconds += _now() - paused_at
+            self._report_time_left()
+        self._batch_began_at = _now()
 
-    def _tell_time_left(self) -> None:
+    def _report_time_left(self) -> None:
         """Forecast the remaining batches, and report their time at the measured pace."""
         work = self.worklist
         maker = self.room_maker
         if not (maker.report_time_left and work.has_exact_sizes and work.has_scanned_all_keys):
             return
         defragments = maker.defragment is not None
-        forecast = forecast_batches(work, self._usage, defragments=defragments, first=self._done)
+        forecast = forecast_batches(
+            work, self._usage, defragments=defragments, first=self._total_sent
+        )
         if not forecast.values_without_room:
-            seconds = self._pace.seconds_for(len(work.values) - self._done, forecast.batches)
+            seconds = self._timings.seconds_for(
+                len(work.values) - self._total_sent, forecast.batches
+            )
             maker.report_time_left(forecast.batches, seconds)
 
     async def _compact(self) -> None:
-        """Compact. If no step of the compaction has room, defragment and try again, a few times at most."""
+        """Compact. If the compaction refuses for lack of room, defragment and try again, a few times at most.
+
+        Near the quota, a compaction goes in steps, and the pages that they copy may grow the file. So it can
+        use up the room that a defragmentation has made, and stop halfway. Another defragmentation then lets it
+        go on. But if it stops with most of that room unused, another would not help, so the error is raised.
+        """
         for attempt in range(_MAX_DEFRAGMENTATIONS + 1):
             try:
                 await self.room_maker.compact()
@@ -232,19 +262,20 @@ class BatchedRewrite(PortionWriter[PendingValue]):
                     raise
                 before = self._usage
                 await self._refresh()
-                # A compaction's copies may fit into no free page, so its steps can use up the room that a
-                # defragmentation has made. Only then can another one help.
-                has_used_room = (
+                has_used_up_room = (
                     allowed_file_growth(before) > 0
                     and self._usage.bytes_below_quota < before.bytes_below_quota / 2
                 )
-                if (attempt and not has_used_room) or not await self._defragment():
+                may_defragmenting_help = attempt == 0 or has_used_up_room
+                if not may_defragmenting_help or not await self._defragment():
                     raise
 
     async def _defragment(self) -> bool:
         """Have the members defragmented. Return False if that is not allowed, or would not help."""
         before = self._usage
-        if self.room_maker.defragment is None or not may_shrink(self.worklist, before, self._done):
+        if self.room_maker.defragment is None or not may_shrink(
+            self.worklist, before, self._total_sent
+        ):
             return False
         await self.room_maker.defragment()
         await self._refresh()
@@ -253,12 +284,15 @@ class BatchedRewrite(PortionWriter[PendingValue]):
 
     def _no_room(self) -> ClusterNotHealthy:
         usage = self._usage
-        left = format_count(len(self.worklist.values) - self._done, "value is", "values are")
+        left = format_count(len(self.worklist.values) - self._total_sent, "value is", "values are")
         remedy = "Delete objects"
-        if self.room_maker.defragment is None and may_shrink(self.worklist, usage, self._done):
-            remedy = (
-                f"Run {'`etcdmaint compact` and ' if self._history else ''}`etcdmaint defrag --all`"
-            )
+        if self.room_maker.defragment is None and may_shrink(
+            self.worklist, usage, self._total_sent
+        ):
+            if self._history:
+                remedy = "Run `etcdmaint compact` and `etcdmaint defrag --all`"
+            else:
+                remedy = "Run `etcdmaint defrag --all`"
         return ClusterNotHealthy(
             "NoRoom",
             f"etcd has no room, and {left} left to write. {usage.shortage_text}. "
