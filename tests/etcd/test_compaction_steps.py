@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from etcdmaint.cli.compaction import stepping
 from etcdmaint.cli.compaction.compacting import compact_until_now
+from etcdmaint.cli.compaction.meter import CompactionMeter
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.errors import ClusterNotHealthy
@@ -105,7 +105,7 @@ async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
         if len(probes) == 3:
             waits.set()
 
-    monkeypatch.setattr(stepping._Store, "wait_for_snapshot", wait)
+    monkeypatch.setattr(CompactionMeter, "wait_for_snapshot", wait)
     async with asyncio.TaskGroup() as group:
         with cluster.hold_snapshot(member):
             group.create_task(compact(cluster))

@@ -443,7 +443,8 @@ class VirtualStage(logging.Handler):
 
         try:
             with mock.patch(
-                "etcdmaint.cli.compaction.stepping._Store.read_neighbor_values", nothing_is_copied
+                "etcdmaint.cli.compaction.meter.CompactionMeter.read_neighbor_values",
+                nothing_is_copied,
             ):
                 async with asyncio.timeout(900):
                     await (chore.migrate() if kind == "migration" else chore.purge())

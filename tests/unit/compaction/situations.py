@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 from etcdmaint.cli.compaction import stepping
+from etcdmaint.cli.compaction.meter import CompactionMeter
 from etcdmaint.compaction.compactor import Compactor
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.health.room.fit import ValueSizes
@@ -61,8 +62,9 @@ class Stage(Protected):
             monkeypatch.setattr(PretendedClient, "status", without_quota)
         monkeypatch.setattr(PretendedCluster, "statuses", lambda c, timeout=5: statuses(c, timeout))
         monkeypatch.setattr(ValueSizeSampler, "read", self._answer("values"))
-        monkeypatch.setattr(stepping._Store, "read_neighbor_values", self._answer("values"))
+        monkeypatch.setattr(CompactionMeter, "read_neighbor_values", self._answer("values"))
         monkeypatch.setattr(stepping, "SystemClock", lambda: self)
+        monkeypatch.setattr("etcdmaint.cli.compaction.meter.SystemClock", lambda: self)
         if situation.nospace:
             self.fill()
 

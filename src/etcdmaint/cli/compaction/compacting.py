@@ -2,7 +2,7 @@
 
 `hold_round` is `etcdmaint compact`. It runs one *round* of the election by which kube-apiservers decide who
 compacts. `compact_until_now` is for purges and rewrites that need room. A compaction can make etcd's file grow,
-so both may compact in several smaller *steps*; see `stepping.py`.
+so both may compact in several smaller *steps*; see `before_round.py` and `stepping.py`.
 """
 
 from __future__ import annotations
@@ -46,7 +46,8 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
     If the whole compaction would not fit into the quota, steps come before the round. If it could still fill
     the quota or a disk, the result is a refusal. Raises EtcdError.
     """
-    from etcdmaint.cli.compaction.stepping import CompactionRefused, StepsBeforeRound
+    from etcdmaint.cli.compaction.before_round import StepsBeforeRound
+    from etcdmaint.cli.compaction.stepping import CompactionRefused
     from etcdmaint.compaction.election import run_round_on_any_voter
     from etcdmaint.etcd.cluster import voter_clients
     from etcdmaint.health.consistency import require_same_data
@@ -93,7 +94,8 @@ async def rehearse_round(connection: ConnectionOptions, interval: float) -> Comp
 
     Raises as `hold_round` does.
     """
-    from etcdmaint.cli.compaction.stepping import CompactionRefused, StepsBeforeRound
+    from etcdmaint.cli.compaction.before_round import StepsBeforeRound
+    from etcdmaint.cli.compaction.stepping import CompactionRefused
     from etcdmaint.compaction.steps.decision import LimitedBy
     from etcdmaint.compaction.steps.stepped import read_voter_history
     from etcdmaint.health.consistency import require_same_data

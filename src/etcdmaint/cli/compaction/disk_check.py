@@ -1,15 +1,19 @@
 """Keeps a command from compacting if that could fill a member's disk, or if no defragmentation can follow.
 
-A compaction copies the live values next to the revisions that it deletes, so etcd's file can grow. A member
-whose disk is full exits, and may not start again. Only known disks are checked: those of a stated or recorded
-size, and those on this host.
+To delete an old revision, etcd copies the live values that share a page with it, so its file can grow during a
+compaction. A defragmentation then writes a second file beside the first. A member whose disk is full exits, and
+may not start again. We can only check disks whose size was stated or recorded, and those on this host.
+
+Measuring the values means reading all of etcd. So each check first assumes the worst, and measures only if that
+does not fit.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from etcdmaint.cli.progress import show_activity
 from etcdmaint.clock import SystemClock
@@ -23,20 +27,26 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.fit import ValueSizes, copied_by_compaction, largest_copy
-from etcdmaint.health.room.members import known_disks, read_members
+from etcdmaint.health.room.members import MemberDisk, known_disks, read_members
 from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.room.quota_usage import quota_usage
 
 
+class _LiveData(NamedTuple):
+    """The values that remain after the compaction."""
+
+    values: ValueSizes | None
+    defragmented_bytes: int
+    """The estimated size of a defragmented file that holds only these values."""
+
+
 class DiskCheck:
     """Checks the disks for one compaction, as often as it is asked. Its methods raise EtcdError.
 
-    It measures only as much as it needs to find room. First, all bytes in use are taken to be copied. Then the
-    live values are counted. Last, `find_neighbors` finds those of them that lie next to old revisions.
-    Each of the two reads all of etcd, so their results are kept. The free space is measured each time.
-
-    `revision` is the one to compact to, or 0 for the newest. What is deleted after it still gets copied.
+    `revision` is the one to compact to, or 0 for the newest. Values that are deleted after it still get copied.
+    `find_neighbors` scans etcd for the live values that lie next to old revisions, and so can be copied at all.
+    Scans are slow, so their results are kept. The free space is measured anew for each check.
     """
 
     def __init__(
@@ -50,99 +60,123 @@ class DiskCheck:
         self._timeout = timeout
         self._revision = revision
         self._find_neighbors = find_neighbors
-        self._live: ValueSizes | None = None
-        self._defragmented_bytes = 0
+        self._live_data: _LiveData | None = None
         self._neighbors: ValueSizes | None = None
 
     async def why_copies_may_not_fit(
         self, cluster: ClusterClient, *, in_steps: bool = False
     ) -> str:
-        """Return why the compaction could fill a disk, or "".
+        """Return why the compaction could fill a disk, or "" if it fits.
 
-        `in_steps` says that the caller takes steps that fit the disks, for as long as etcd is not full.
+        With `in_steps`, the caller compacts in steps that fit the disks. It then needs this check only while
+        NOSPACE is armed, because a full etcd is compacted at once.
         """
-        survey = await self._survey(cluster)
-        if in_steps and not survey.is_full:
+        members = await self._read_members_if_disks_known(cluster)
+        if in_steps and not members.is_full:
             return ""
-        disks = known_disks(self._target, survey)
+        disks = known_disks(self._target, members)
 
-        def shortage(values: ValueSizes | None) -> str:
-            return allowed_compaction(
-                CompactionSpace(nospace_armed=True, disks=disks, values=values)
-            ).reason
-
-        # Without history, as after `etcdctl compact`, nothing is copied.
-        if (
-            not shortage(None)
-            or not (await read_voter_history(cluster, self._timeout)).uncompacted_revisions
-        ):
+        # Try ever smaller and costlier estimates of what is copied: all bytes in use, the live values, and
+        # only the live values next to old revisions.
+        if not _why_copies_exceed_disks(disks, copied_values=None):
             return ""
-        reason = shortage(await self.live_values(cluster))
+        history = await read_voter_history(cluster, self._timeout)
+        if not history.uncompacted_revisions:
+            # Without history, as after `etcdctl compact`, nothing is copied.
+            return ""
+        reason = _why_copies_exceed_disks(disks, await self.live_values(cluster))
         if not reason or self._find_neighbors is None:
             return reason
         if self._neighbors is None:
             self._neighbors = await self._find_neighbors()
-        return shortage(self._neighbors)
+        return _why_copies_exceed_disks(disks, self._neighbors)
 
     async def why_defragmentation_may_not_fit(self, cluster: ClusterClient) -> str:
-        """Return why a disk may lack the room to defragment after the compaction, or ""."""
-        survey = await self._survey(cluster)
-
-        def shortage(values: ValueSizes | None) -> str:
-            for each in known_disks(self._target, survey):
-                disk = each.disk
-                copied = disk.status.db_size_in_use
-                live = largest_copy(copied)
-                if values is not None:
-                    snapshot = backup_state(disk.metrics) is not BackupState.NO
-                    live = self._defragmented_bytes
-                    copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
-                sizes = replace(
-                    member_sizes(self._target, survey, each.member.id),
-                    db_size=disk.status.db_size + copied,
-                    db_size_in_use=live,
-                )
-                if lacking := why_copy_does_not_fit(
-                    self._target, disk.status, disk.metrics, sizes, urgent=True
-                ):
-                    return f"member {each.member} may not be defragmented after the compaction: {lacking}"
+        """Return why a disk may lack the room to defragment after the compaction, or "" if none does."""
+        members = await self._read_members_if_disks_known(cluster)
+        worst_case = _LiveData(values=None, defragmented_bytes=0)
+        if not self._why_new_file_may_not_fit(members, worst_case):
             return ""
+        return self._why_new_file_may_not_fit(members, await self._measure_live_data(cluster))
 
-        return shortage(None) and shortage(await self.live_values(cluster))
+    def _why_new_file_may_not_fit(self, members: ClusterStatus, live_data: _LiveData) -> str:
+        """Return why a defragmented file may not fit beside the file that the compaction has grown, or ""."""
+        for each in known_disks(self._target, members):
+            disk = each.disk
+            in_use_bytes = disk.status.db_size_in_use
+            if live_data.values is None:
+                # Assume that the compaction copies all that is in use, and frees none of it.
+                growth_bytes = in_use_bytes
+                new_file_bytes = largest_copy(in_use_bytes)
+            else:
+                # `deleted` is the number of revisions that the compaction deletes, which we have not counted.
+                may_have_backup = backup_state(disk.metrics) is not BackupState.NO
+                copied_bytes = copied_by_compaction(
+                    live_data.values, deleted=math.inf, snapshot=may_have_backup
+                )
+                growth_bytes = min(in_use_bytes, copied_bytes)
+                new_file_bytes = live_data.defragmented_bytes
+            sizes_after_compaction = replace(
+                member_sizes(self._target, members, each.member.id),
+                db_size=disk.status.db_size + growth_bytes,
+                db_size_in_use=new_file_bytes,
+            )
+            if lacking := why_copy_does_not_fit(
+                self._target, disk.status, disk.metrics, sizes_after_compaction, urgent=True
+            ):
+                return (
+                    f"member {each.member} may not be defragmented after the compaction: {lacking}"
+                )
+        return ""
 
     async def why_copy_exceeds_quota(self, cluster: ClusterClient) -> str:
-        """Return why a defragmentation would stop the writes of an etcd that takes them, or ""."""
+        """Return why the defragmented file would exceed the quota and so stop the writes, or "".
+
+        If NOSPACE is armed, etcd refuses writes already, so there is nothing to warn of.
+        """
         if (await read_members(cluster, self._timeout)).is_full:
             return ""
         usage = await quota_usage(cluster, self._target.quota_bytes)
         if largest_copy(usage.in_use) < usage.quota:
             return ""
-        await self.live_values(cluster)
-        if self._defragmented_bytes < usage.quota:
+        defragmented_bytes = (await self._measure_live_data(cluster)).defragmented_bytes
+        if defragmented_bytes < usage.quota:
             return ""
         return (
-            f"the live data takes about {format_size(self._defragmented_bytes)} in a defragmented file, and "
+            f"the live data takes about {format_size(defragmented_bytes)} in a defragmented file, and "
             f"the quota is {format_size(usage.quota)}, so etcd would refuse writes. Raise "
             "--quota-backend-bytes or delete objects, and run this command again"
         )
 
-    async def _survey(self, cluster: ClusterClient) -> ClusterStatus:
+    async def _read_members_if_disks_known(self, cluster: ClusterClient) -> ClusterStatus:
+        """Return the members' status, or no members if there is no way to know the size of their disks."""
         if not (self._target.has_volume_size or self._target.measure_disk):
             return ClusterStatus(members=(), statuses={})
         return await read_members(cluster, self._timeout)
 
     async def live_values(self, cluster: ClusterClient) -> ValueSizes | None:
         """Return the values that the compaction leaves. The first call reads all of them."""
-        if self._live is None:
+        return (await self._measure_live_data(cluster)).values
+
+    async def _measure_live_data(self, cluster: ClusterClient) -> _LiveData:
+        """Read all live values at the first successful call, and return that result from then on."""
+        if self._live_data is None or self._live_data.values is None:
             with show_activity("measuring what a compaction copies"):
                 member, _ = await ask_any_voter(
                     cluster, lambda voter: voter.status(timeout=self._timeout)
                 )
-                live_data = LiveDataMeter(SystemClock(), self._timeout)
+                meter = LiveDataMeter(SystemClock(), self._timeout)
                 try:
-                    self._live = await live_data.count_values(member, self._revision)
+                    values = await meter.count_values(member, self._revision)
                 except RevisionCompacted:
                     # Another client has compacted further meanwhile.
-                    self._live = await live_data.count_values(member)
-                self._defragmented_bytes = live_data.bytes_after_rescue
-        return self._live
+                    values = await meter.count_values(member)
+                self._live_data = _LiveData(values, meter.bytes_after_rescue)
+        return self._live_data
+
+
+def _why_copies_exceed_disks(disks: Sequence[MemberDisk], copied_values: ValueSizes | None) -> str:
+    """Return why copies of these values may not fit on a disk, or "". None stands for all bytes in use."""
+    # With `nospace_armed`, `allowed_compaction` ignores the quota, and checks only the disks.
+    space = CompactionSpace(nospace_armed=True, disks=disks, values=copied_values)
+    return allowed_compaction(space).reason

@@ -75,7 +75,7 @@ class ProposedRewrite:
             encrypted=self.encrypted,
             history=self.history,
             defragment=partial(defragment_members, self.connection) if self.defragments else None,
-            found=self._first_pass,
+            first_pass=self._first_pass,
         )
 
     async def _scan_and_measure(self) -> QuotaUsage | None:

@@ -1,4 +1,12 @@
-"""Finds, edits and follows the StorageCompressionConfiguration, for `compression` and `gateway` commands."""
+"""Finds, edits and polls the StorageCompressionConfiguration, for the `compression` and `gateway` commands.
+
+That object says which resources are stored compressed. Users do not name it: they name the EtcdConnection that
+its spec.clusterRef refers to. Several objects may refer to one connection, so a command has to pick the one
+that the operator follows, and must not create a second one beside it.
+
+`CompressionObject` has the lookups first, then the edits, and then the waits. The Kubernetes client and the API
+models are imported inside functions, because they are slow to load and not every command needs them.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +28,10 @@ if TYPE_CHECKING:
 
 RESOURCE = ParsedType("resource", resource_named)
 CONNECTION: Final = ObjectName("kube-system", "kube-etcd")
-"""What `etcdmaint connect` creates."""
+"""The EtcdConnection that `etcdmaint connect` creates."""
 
 _POLL_SECONDS: Final = 0.5
-_STARTS_WITHIN: Final = 30.0
+_API_SERVER_START_SECONDS: Final = 30.0
 
 
 class KindMissing(click.ClickException):
@@ -31,22 +39,20 @@ class KindMissing(click.ClickException):
 
 
 class CompressionObject:
-    """The StorageCompressionConfiguration of an EtcdConnection, by default of `etcdmaint connect`'s.
+    """Reads and writes the StorageCompressionConfiguration that refers to one EtcdConnection.
 
-    `_connection` is the namespace and name of that EtcdConnection, and `_cluster` the spec.clusterRef that
-    refers to it.
+    Without `connection`, that is the one which `etcdmaint connect` creates.
     """
 
     def __init__(self, api: KubeApi, connection: ObjectName | None) -> None:
         self._api = api
         self._connection = connection or CONNECTION
-        self._cluster = {"kind": "EtcdConnection", "name": self._connection.name}
+        self._cluster_ref = {"kind": "EtcdConnection", "name": self._connection.name}
 
     async def find(self) -> Json | None:
-        """Return the object that counts for this EtcdConnection, or None.
+        """Return the oldest object that refers to this EtcdConnection, or None. Raises KindMissing.
 
-        That is the oldest whose clusterRef has the connection's kind and name. Without one, it is the oldest
-        that reaches the connection by its name alone.
+        Objects whose clusterRef has the kind EtcdConnection come before those that have the default kind.
         """
         from etcdmaint.api.compression import COMPRESSIONS
         from etcdmaint.kube.client import NotFound
@@ -58,34 +64,40 @@ class CompressionObject:
                 f"this Kubernetes API has no kind {COMPRESSIONS.kind}: install the chart first, with "
                 "--set features.storageCompression=true"
             ) from None
-        matching = [each for each in objects if each["spec"].get("clusterRef") == self._cluster]
-        matching = matching or await self._found_by_fallback(objects)
+        matching = [each for each in objects if each["spec"].get("clusterRef") == self._cluster_ref]
+        matching = matching or await self._with_defaulted_kind(objects)
         return min(
             matching, key=lambda each: str(each["metadata"]["creationTimestamp"]), default=None
         )
 
-    async def _found_by_fallback(self, objects: list[Json]) -> list[Json]:
-        """Return the objects that reach this EtcdConnection by its name alone, as the operator finds them."""
+    async def _with_defaulted_kind(self, objects: list[Json]) -> list[Json]:
+        """Return the objects whose clusterRef says EtcdCluster, but means this EtcdConnection.
+
+        The CRD defaults the kind to EtcdCluster. If the API server does not serve that kind, the operator takes
+        the name for that of an EtcdConnection, so we use its resolver to do the same.
+        """
         from etcdmaint.api.objects import nested_mapping
         from etcdmaint.kube.targets.resolver import ClusterResolver
 
         resolver = ClusterResolver(self._api)
-        return [
-            each
-            for each in objects
-            if nested_mapping(each, "spec", "clusterRef").get("name") == self._connection.name
-            and (await resolver.resolve(each))[-1] == self._cluster["kind"]
-        ]
+        matching = []
+        for each in objects:
+            if nested_mapping(each, "spec", "clusterRef").get("name") == self._connection.name:
+                _namespace, _name, kind = await resolver.resolve(each)
+                if kind == self._cluster_ref["kind"]:
+                    matching.append(each)
+        return matching
 
     @property
     def not_found(self) -> str:
-        """Says which object `find` has looked for."""
+        """The message for the case that `find` returns None."""
         return f"no StorageCompressionConfiguration refers to the EtcdConnection {self._connection}"
 
     async def find_unless_elsewhere(self) -> Json | None:
-        """As `find`, but raise ClickException if this cluster follows the object of another connection.
+        """Return what `find` does, but raise ClickException if the user seems to name the wrong connection.
 
-        The caller would otherwise report on a policy that does not exist, or create a second one.
+        That is so if this connection has no object, while the operator applies another one to this Kubernetes
+        cluster. The caller would otherwise report that there is no policy, or create a second one.
         """
         from etcdmaint.kube.client import Forbidden
 
@@ -93,11 +105,11 @@ class CompressionObject:
             return found
         # A user may have rights in one namespace only.
         with suppress(Forbidden):
-            if other := await self._find_anywhere(_is_in_effect):
+            if other := await self._find_in_any_namespace(_is_in_effect):
                 raise click.ClickException(f"{self.not_found}, but {describe_other(other)}")
         return None
 
-    async def _find_anywhere(self, is_wanted: Callable[[Json], bool]) -> Json | None:
+    async def _find_in_any_namespace(self, is_wanted: Callable[[Json], bool]) -> Json | None:
         """Return the first wanted object of any namespace, or None."""
         from etcdmaint.api.compression import COMPRESSIONS
         from etcdmaint.kube.client import NotFound
@@ -117,11 +129,12 @@ class CompressionObject:
         )
 
     async def replace_spec(self, found: Json | None, spec: Json) -> Json:
-        """Write a spec with a migration, and return the object.
+        """Replace the whole spec except its clusterRef, and return the object. `spec` must have `migration`.
 
-        `found` is the object that the caller has read. Raises ClickException if its spec has changed since.
+        `found` is the object that the caller has read. Raises ClickException if its spec has changed since, or
+        if the installed CRD is too old to store spec.migration.
         """
-        expected = found["spec"] if found else {"clusterRef": self._cluster}
+        expected = found["spec"] if found else {"clusterRef": self._cluster_ref}
 
         def change(stored: Json) -> None:
             if stored != expected:
@@ -130,7 +143,7 @@ class CompressionObject:
             stored.update(spec, clusterRef=expected["clusterRef"])
 
         obj = await self._change(change)
-        # The API server drops a field that the CRD does not have.
+        # The API server silently drops a field that the CRD does not have, so check what it has stored.
         if "migration" not in obj["spec"]:
             raise click.ClickException(
                 "the installed CRD has no spec.migration: upgrade the chart, and run this again"
@@ -148,7 +161,7 @@ class CompressionObject:
                 "apiVersion": COMPRESSIONS.api_version,
                 "kind": COMPRESSIONS.kind,
                 "metadata": {"name": self._connection.name},
-                "spec": {"clusterRef": self._cluster},
+                "spec": {"clusterRef": self._cluster_ref},
             }
             change(obj["spec"])
             write = self._api.create if current is None else self._api.replace
@@ -164,10 +177,9 @@ class CompressionObject:
                     ) from None
 
     async def defragment(self) -> tuple[bool, str]:
-        """Create an EtcdDefrag for every member, and wait for its end.
+        """Have the operator defragment all members through an EtcdDefrag, and wait for its end.
 
-        Return whether it is complete, and its name and phase as text.
-        Prints once each reason for which it waits.
+        Return whether it is complete, and its name and phase as text. Each reason for a wait is printed once.
         """
         from etcdmaint.api.conditions import find_condition
         from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
@@ -175,7 +187,7 @@ class CompressionObject:
         from etcdmaint.defrag.record import NOT_WAITING_REASONS
         from etcdmaint.rollout.migration.by_api import defrag_manifest
 
-        run = defrag_manifest({"generateName": "after-compression-"}, self._cluster)
+        run = defrag_manifest({"generateName": "after-compression-"}, self._cluster_ref)
         created = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)
         name = created["metadata"]["name"]
         console.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")
@@ -189,22 +201,22 @@ class CompressionObject:
             if (reason := ready.get("reason", "")) not in skipped_reasons:
                 skipped_reasons.add(reason)
                 console.print_note(f"the defragmentation waits: {ready.get('message')}")
-        return False, ""
+        return False, ""  # Not reached, because `newest` has no end.
 
     async def newest(self, kind: Resource, obj: Json) -> AsyncIterator[Json | None]:
         """Poll the object without end, and yield it each time. Yield None while the API is unavailable."""
         from etcdmaint.kube.client import Forbidden, Unavailable
 
         metadata = obj["metadata"]
-        denied = 0
+        forbidden_in_a_row = 0
         while True:
             try:
                 yield await self._api.get(kind, metadata["namespace"], metadata["name"])
-                denied = 0
+                forbidden_in_a_row = 0
             except Forbidden:
-                # An API server that has just started has not read its roles yet.
-                denied += 1
-                if denied * _POLL_SECONDS > _STARTS_WITHIN:
+                # An API server that has just started has not read its RBAC roles yet, so wait for a while.
+                forbidden_in_a_row += 1
+                if forbidden_in_a_row * _POLL_SECONDS > _API_SERVER_START_SECONDS:
                     raise
                 yield None
             except Unavailable:
@@ -221,7 +233,8 @@ def _is_in_effect(obj: Json) -> bool:
     conditions = StorageCompressionStatus.from_object(obj).conditions
     # For another cluster's etcd, this condition is Unknown or absent.
     converged = find_condition(conditions, CompressionCondition.CONVERGED) or {}
-    if converged.get("reason") == "Conflict":
+    yields_to_another_object = converged.get("reason") == "Conflict"
+    if yields_to_another_object:
         return False
     return controls_gateways(obj) or converged.get("status") in ("True", "False")
 

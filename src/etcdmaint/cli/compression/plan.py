@@ -1,9 +1,12 @@
-"""Makes the checks of the `compression` commands before a change: API servers, stored values and room.
+"""Checks API servers, stored values and room, before a `compression` command changes the policy.
 
-The commands open a `ControlPlane` with `control_plane`. A *policy* says which resources the API servers
-compress. A *frame* is a value in its compressed form. The *fleet* is the cluster's API servers.
+The policy says which resources the API servers store compressed. A change can do harm in two ways: an API
+server older than Kubernetes 1.38 cannot read compressed values, and values that are no longer compressed grow,
+and can fill etcd's quota.
 
-A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
+A command opens a `ControlPlane` with `control_plane`. It calls `proven_fleet` to check the API servers, and
+`show_effect` to print the sizes under the new policy and check that they fit. Those sizes come from `plan`,
+which scans etcd.
 """
 
 from __future__ import annotations
@@ -102,50 +105,48 @@ class ControlPlane:
     async def plan(
         self,
         policy: Policy,
-        framed: Collection[str],
+        *,
+        maybe_compressed: Collection[str] = (),
         resource: str = "",
-        since: int | None = None,
-        settled: Collection[str] = (),
-        selected: ResourceSelection | None = None,
-        work: Worklist | None = None,
+        settled_after_revision: int | None = None,
+        settled_resources: Collection[str] = (),
+        ever_selected: ResourceSelection | None = None,
+        worklist: Worklist | None = None,
     ) -> list[ResourcePlan]:
-        """Compare the stored values with the policy, and return a row for each resource that is affected.
+        """Scan etcd, and return a row of counts and sizes for each resource that the policy affects.
 
-        With `resource`, only that one is scanned, and its row lists the values to rewrite. With `work`, its key
-        ranges are scanned, and it receives those values. The other arguments are about encrypted values, whose
-        form may not be visible. Those of the `framed` resources may be frames, and so may those that an earlier
-        policy has `selected`. Those of the `settled` resources, and those written after the revision `since`,
-        follow the policy.
+        By default, all resources are scanned and only counted. To learn which values have to be rewritten, give
+        either one `resource`, whose row then lists them, or a `worklist`, which has the key ranges to scan and
+        receives them.
+
+        Without its key, an encrypted value does not show whether it is compressed, so the caller says what to
+        assume. Such a value may be compressed if its resource is in `maybe_compressed`, or if an earlier policy
+        has `ever_selected` it. It already follows the policy if its resource is in `settled_resources`, or if
+        it was written after `settled_after_revision`.
         """
         plan = MigrationPlan(
             self.scope.object_reader,
             policy,
-            framed,
-            settled_resources=settled,
-            settled_after_revision=since,
-            keep_pending_values=bool(resource or work),
-            ever_selected=selected,
+            maybe_compressed,
+            settled_resources=settled_resources,
+            settled_after_revision=settled_after_revision,
+            keep_pending_values=bool(resource or worklist),
+            ever_selected=ever_selected,
         )
 
-        def take(entries: Iterable[KeyValue]) -> None:
+        def add_entries(entries: Iterable[KeyValue]) -> None:
             entries = list(entries)
             plan.add(entries)
-            if work:
-                work.record_scanned(entries)
-                for row in plan.rows:
-                    # Events are not rewritten: they expire.
-                    if row.name != EVENTS:
-                        work.add(row.pending)
-                        # `unread_encrypted` values could not be decrypted, so their new sizes are not known.
-                        work.has_exact_sizes &= not row.unread_encrypted
-                    row.pending.clear()
+            if worklist:
+                worklist.record_scanned(entries)
+                _move_pending_values(plan.rows, worklist)
 
-        progress = ScanProgress(work.spans) if work else plan.scan_of(resource)
+        progress = ScanProgress(worklist.spans) if worklist else plan.scan_of(resource)
         async with (
             reading_cluster(self.connection, self.scope) as etcd,
             show_scan_progress(progress),
         ):
-            await etcd.feed(progress, take)
+            await etcd.feed(progress, add_entries)
         return plan.rows
 
     async def show_effect(
@@ -157,44 +158,36 @@ class ControlPlane:
         force: bool,
         history: float | None = None,
     ) -> None:
-        """Print the sizes under this policy. Unless forced, raise if growth is not shown to fit.
+        """Print the sizes under this policy. Unless forced, raise if values grow and are not shown to fit.
 
-        With the seconds of `history` that a compaction keeps, it also names the batches of the migration.
+        Given `history`, the seconds of history that a compaction keeps, also print how many batches the
+        migration needs. etcd is compacted between two batches, to make room for the next.
         """
         status = StorageCompressionStatus.from_object(obj).migration or MigrationStatus()
-        # While this file goes from host to host as the first policy, only it can have written the frames of
-        # the resources that it compresses. Those frames follow the policy already.
-        is_first_rollout = all(
-            s.loaded_policy and s.loaded_policy.hash in ("", policy.hash) for s in fleet.servers
-        )
-        framed = {
-            name
-            for name in fleet.resources_seen_compressed
-            if not (is_first_rollout and policy.rule_for(*group_and_plural(name)).compresses)
-        }
-        settled = unchanged_min_sizes(status.min_sizes, policy)
-        work = Worklist(self.scope.below_prefix.key_ranges)
+        seen_compressed = _seen_compressed_by_other_policy(fleet, policy)
+        worklist = Worklist(self.scope.below_prefix.key_ranges)
         rows = await self.plan(
             policy,
-            framed.union(status.compressed),
-            settled=settled,
-            selected=status.selected,
-            work=work,
+            maybe_compressed=seen_compressed.union(status.compressed),
+            settled_resources=unchanged_min_sizes(status.min_sizes, policy),
+            ever_selected=status.selected,
+            worklist=worklist,
         )
         _print_sizes(rows)
         if any(row.growth_bytes for row in rows):
             await self._check_growth(rows, force=force)
-        if history is not None and work.values:
+        if history is not None and worklist.values:
             # The migration itself waits for a member that does not answer.
             with suppress(EtcdmaintError):
-                await self._show_batches(work, history)
+                await self._show_batches(worklist, history)
 
-    async def _show_batches(self, work: Worklist, history: float) -> None:
+    async def _show_batches(self, worklist: Worklist, history_seconds: float) -> None:
+        """Print a forecast of the batches, if the rewritten values do not all fit into etcd at once."""
         async with reading_cluster(self.connection, self.scope) as etcd:
-            usage = await measure_for_forecast(self.connection, self.scope, etcd, work)
+            usage = await measure_for_forecast(self.connection, self.scope, etcd, worklist)
         # If all fits, the operator uses StorageVersionMigrations, which need no batches.
-        if not has_room(usage, work.new_bytes(0, len(work.values)), len(work.values)):
-            print_forecast(work, usage, history, defragments=True)
+        if not has_room(usage, worklist.new_bytes(0, len(worklist.values)), len(worklist.values)):
+            print_forecast(worklist, usage, history_seconds, defragments=True)
 
     async def _check_growth(self, rows: Sequence[ResourcePlan], *, force: bool) -> None:
         """Raise ClickException unless the uncompressed values are known to fit. `force` only warns."""
@@ -236,13 +229,13 @@ async def control_plane(
     keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
     scope = ScanOptions(keyspace, (), options.bytes_per_second, options.chain)
     with ExitStack() as stack:
-        if scope.chain is None and (chain := _keys_of_host(options.manifest)):
+        if scope.chain is None and (chain := _encryption_keys_of_host(options.manifest)):
             scope = replace(scope, chain=stack.enter_context(closing(chain)))
         async with connection.kubernetes.api() as api:
             yield ControlPlane(connection, api, scope)
 
 
-def _keys_of_host(manifest: Path) -> EncryptionChain | None:
+def _encryption_keys_of_host(manifest: Path) -> EncryptionChain | None:
     """Return the encryption keys of this host's API server, or None if there are none to use."""
     # Any other host has no such manifest, and only root may read it.
     if not os.access(manifest, os.R_OK):
@@ -268,11 +261,38 @@ def render_policy_file(spec: Json) -> PolicyFile:
     return file
 
 
-def _print_sizes(rows: Sequence[ResourcePlan]) -> None:
-    """Print each resource's size `pages_before`, and `pages_after` under the policy.
+def _move_pending_values(rows: Iterable[ResourcePlan], worklist: Worklist) -> None:
+    """Move the values that have to be rewritten from the rows to the worklist."""
+    for row in rows:
+        # Events are not rewritten, because they expire.
+        if row.name != EVENTS:
+            worklist.add(row.pending)
+            if row.unread_encrypted:
+                # These values could not be decrypted, so their new sizes are not known.
+                worklist.has_exact_sizes = False
+        row.pending.clear()
 
-    `stale` values have the wrong form. `unread_encrypted` ones are encrypted, and may have it.
+
+def _seen_compressed_by_other_policy(fleet: ApiServerSet, policy: Policy) -> set[str]:
+    """Return the resources whose values API servers may have compressed under another policy than this one.
+
+    A policy file is installed host by host, so some API servers may already compress by this policy. If all
+    the others have no policy yet, we take it to be the first. It has then written the compressed values of its
+    own resources, and those need no rewrite.
     """
+    # An API server without a policy reports an empty hash.
+    is_first_policy = all(
+        server.loaded_policy and server.loaded_policy.hash in ("", policy.hash)
+        for server in fleet.servers
+    )
+    seen = set(fleet.resources_seen_compressed)
+    if not is_first_policy:
+        return seen
+    return {name for name in seen if not policy.rule_for(*group_and_plural(name)).compresses}
+
+
+def _print_sizes(rows: Sequence[ResourcePlan]) -> None:
+    """Print each resource's size in etcd now and under the policy, and how many values must be rewritten."""
     if not rows:
         console.print_line("No stored value has to change its form.")
         return

@@ -1,9 +1,14 @@
-"""Rewrites values directly in etcd, for `storage rewrite` and the `gateway` commands, and shows the progress.
+"""Compresses or decompresses values directly in etcd, for `storage rewrite` and the `gateway` commands.
 
-A value has one of two forms: *framed* is compressed, and *bare* is not. A *pass* scans etcd for the values in
-the other form, and writes them. Other clients write meanwhile, so passes repeat until one finds nothing.
+A gateway is a proxy between an API server and etcd that compresses values as they are written. Values that
+nobody writes keep their old form, so turning compression on or off needs a rewrite. The two forms are called
+`framed` (compressed, behind a small header) and `bare` (uncompressed), as in the option --to.
 
-A *gateway* is a proxy between an API server and etcd that compresses and decompresses values.
+`rewrite_all` works in passes: `find_values` scans etcd for values in the other form, and `Rewriter` writes
+them. Other clients write meanwhile, so passes repeat until one finds nothing. In all functions, `scope` has the
+resources to scan, and in `scope.chain` the encryption keys, if the user gave any.
+
+Commands import this module for their options, so the heavy modules are imported only inside the functions.
 """
 
 from __future__ import annotations
@@ -54,20 +59,22 @@ with_history = click.option(
 
 @dataclass(frozen=True, slots=True)
 class RewriteResult(console.CommandResult):
-    """How many values were written, and which cannot be read; `complete` if none is left in the old form.
-
-    `unopened` values are encrypted and could not be checked or converted. `newer` values are intact, and
-    only a newer release can read them.
-    """
+    """The outcome of a rewrite. The names of the fields are the keys of the JSON output."""
 
     form: str
     written: int
     damaged: int
+    """How many values look compressed, but cannot be decompressed."""
     complete: bool
+    """Whether the last pass found nothing to write, and no value is `unopened` or `newer`."""
     unreadable: Sequence[str] = ()
+    """The first keys of the damaged values."""
     unopened: int = 0
+    """How many encrypted values could not be decrypted, or not encrypted again."""
     unopened_keys: Sequence[UnopenedKey] = ()
+    """The first keys of those encrypted values, each with the reason."""
     newer: int = 0
+    """How many compressed values are intact, but can only be read by a newer release."""
 
     def print_for_people(self, *, wide: bool) -> None:
         """Print the keys that could not be converted, and how many values were written."""
@@ -106,16 +113,15 @@ async def rewrite_all(
     encrypted: bool,
     history: float,
     defragment: Callable[[], Awaitable[object]] | None,
-    found: RewritePass | None,
+    first_pass: RewritePass | None,
 ) -> RewriteResult:
     """Rewrite until a pass finds nothing left to write, five times at most. Raises EtcdError.
 
-    With `encrypted`, or with keys in `scope`, it also looks for frames in encrypted values. Only API servers
-    write those; gateways do not. Compactions between batches keep `history` seconds.
-    `found` is the first pass, if it was read and announced already.
+    With `encrypted`, or with keys in `scope`, also look for compressed values inside encrypted ones. Only API
+    servers write those; gateways do not. `first_pass` saves the first scan, if the caller has made it already.
 
-    A *batch* is the writes between two compactions. `room_maker` supplies the compactions, and `defragment`, to
-    `Rewriter`, which writes a pass and counts the outcomes in its `report`.
+    Each write adds a revision, so etcd may run out of room. The rewrite then pauses for a compaction that keeps
+    `history` seconds, and may call `defragment`.
     """
     from etcdmaint.cli.compression.batching import room_maker
     from etcdmaint.clock import SystemClock
@@ -124,36 +130,44 @@ async def rewrite_all(
     written = 0
     async with reading_cluster(connection, scope, serializable=False) as etcd:
         target = connection.target
-        maker = room_maker(connection, scope, etcd, history, defragment)
-        if found:
-            maker = replace(maker, announce=None)
+        room_callbacks = room_maker(connection, scope, etcd, history, defragment)
+        if first_pass:
+            # The caller has printed the forecast of the batches already.
+            room_callbacks = replace(room_callbacks, announce=None)
         rewriter = Rewriter(
-            etcd.cluster, etcd.scanner, SystemClock(), target.quota_bytes, scope.keyspace, target
+            cluster=etcd.cluster,
+            scanner=etcd.scanner,
+            clock=SystemClock(),
+            quota=target.quota_bytes,
+            keyspace=scope.keyspace,
+            volumes=target,
         )
-        for _ in range(_MAX_PASSES):
-            found = found or await find_values(scope, etcd, form, encrypted=encrypted)
-            async with console.ProgressLine(
-                partial(_progress_of, found, len(found.worklist.values))
-            ).shown():
-                await rewriter.write(found, maker)
-            report = found.report
-            found = None
+        for pass_index in range(_MAX_PASSES):
+            if pass_index == 0 and first_pass:
+                this_pass = first_pass
+            else:
+                this_pass = await find_values(scope, etcd, form, encrypted=encrypted)
+            progress_text = partial(_progress_text, this_pass, len(this_pass.worklist.values))
+            async with console.ProgressLine(progress_text).shown():
+                await rewriter.write(this_pass, room_callbacks)
+            report = this_pass.report
+            del this_pass, progress_text  # Free the list of values before the next scan.
             written += report.written
             # `changed` counts the values that other clients wrote between the scan and the write. The next pass
             # checks them again.
-            complete = not (report.changed or report.written)
-            if complete:
+            found_nothing = not (report.changed or report.written)
+            if found_nothing:
                 break
         await request_audit(etcd.cluster, scope, has_written=bool(written))
     return RewriteResult(
-        form,
-        written,
-        report.damaged,
-        complete and not (report.unopened or report.newer),
-        report.unreadable,
-        report.unopened,
-        report.unopened_keys,
-        report.newer,
+        form=form,
+        written=written,
+        damaged=report.damaged,
+        complete=found_nothing and not (report.unopened or report.newer),
+        unreadable=report.unreadable,
+        unopened=report.unopened,
+        unopened_keys=report.unopened_keys,
+        newer=report.newer,
     )
 
 
@@ -164,19 +178,18 @@ async def find_values(
     from etcdmaint.rollout.rewrite.in_etcd import RewritePass
     from etcdmaint.storage.scan import ScanProgress
 
-    goal = await _goal(scope, etcd.cluster, form)
+    goal = await _rewrite_goal(scope, etcd.cluster, form)
     if encrypted or scope.chain:
-        goal = replace(goal, chain_for=partial(_chain_for, scope))
+        goal = replace(goal, chain_for=partial(_encryption_keys_for, scope))
     progress = ScanProgress(scope.below_prefix.key_ranges)
     async with show_scan_progress(progress):
         return await RewritePass.scan(etcd.scanner, progress, goal)
 
 
-def _progress_of(found: RewritePass, total: int) -> str:
-    waiting = found.progress.waiting_for
-    return (
-        f"{found.report.written} of {total} values written{waiting and '; waiting for '}{waiting}"
-    )
+def _progress_text(rewrite_pass: RewritePass, total: int) -> str:
+    text = f"{rewrite_pass.report.written} of {total} values written"
+    waiting_for = rewrite_pass.progress.waiting_for
+    return f"{text}; waiting for {waiting_for}" if waiting_for else text
 
 
 async def request_audit(cluster: ClusterClient, scope: ScanOptions, *, has_written: bool) -> None:
@@ -188,8 +201,8 @@ async def request_audit(cluster: ClusterClient, scope: ScanOptions, *, has_writt
 
     prefix = scope.keyspace.root.decode()
     try:
-        # The status may have asked for this rewrite, although other clients have written the values since.
-        # `stored`: etcd has a policy for gateways.
+        # If etcd has a policy for gateways, ask even without a write. The operator's status may still call for
+        # this rewrite, although other clients have written the values since.
         if has_written or (await read_keys(cluster, prefix)).stored:
             await note_rewrite(cluster, prefix)
     except EtcdError as error:
@@ -201,14 +214,16 @@ async def count_frames(scope: ScanOptions, etcd: ClusterScan) -> FrameCount:
     from etcdmaint.storage.frames.count import FrameCount
     from etcdmaint.storage.scan import ScanProgress
 
-    count = FrameCount(scope.keyspace, partial(_chain_for, scope) if scope.chain else None)
+    count = FrameCount(
+        scope.keyspace, partial(_encryption_keys_for, scope) if scope.chain else None
+    )
     progress = ScanProgress(scope.below_prefix.key_ranges)
     async with show_scan_progress(progress):
         await etcd.feed(progress, count.add)
     return count
 
 
-def _chain_for(scope: ScanOptions, key: bytes) -> ResourceChain:
+def _encryption_keys_for(scope: ScanOptions, key: bytes) -> ResourceChain:
     """Return the encryption keys for the value of this key. Raises EncryptionKeyMissing without any."""
     if scope.chain is None:
         raise EncryptionKeyMissing("no --encryption-config was given")
@@ -235,14 +250,17 @@ async def gateway_policy(
     return GatewayPolicy.parse(kv.value), Compare.mod_revision(key, kv.mod_revision)
 
 
-async def _goal(scope: ScanOptions, cluster: ClusterClient, form: str) -> RewriteGoal:
-    """Return what values have to become. Raises InvalidInput if no policy lets frames be written."""
+async def _rewrite_goal(scope: ScanOptions, cluster: ClusterClient, form: str) -> RewriteGoal:
+    """Return how to convert values into this form. Raises InvalidInput if gateways compress nothing.
+
+    Values are compressed by the gateways' policy, and each write requires that this policy is still the same.
+    """
     from etcdmaint.compression.gateway_policy import gateway_transformers
     from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal
 
     if form == BARE:
         return RewriteGoal()
-    policy, unchanged = await gateway_policy(scope, cluster)
+    policy, policy_is_unchanged = await gateway_policy(scope, cluster)
     if not policy.compress:
         fault = (
             "needs gateways that compress: see spec.gateway.compress of the StorageCompressionConfiguration, "
@@ -250,7 +268,9 @@ async def _goal(scope: ScanOptions, cluster: ClusterClient, form: str) -> Rewrit
         )
         raise InvalidInput("--to framed", fault)
     return RewriteGoal(
-        gateway_transformers(policy.policy, scope.keyspace.root), policy.compress, unchanged
+        transformers=gateway_transformers(policy.policy, scope.keyspace.root),
+        compress=policy.compress,
+        condition=policy_is_unchanged,
     )
 
 

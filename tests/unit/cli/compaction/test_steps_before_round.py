@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.compaction import stepping
 from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round, rehearse_round
+from etcdmaint.cli.compaction.meter import CompactionMeter
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.local.disk import MeasuredDisk
@@ -49,7 +49,7 @@ def never_ends(monkeypatch, change):
         await asyncio.sleep(3600)
         raise AssertionError("the scan was waited for")
 
-    monkeypatch.setattr(stepping._Store, "read_neighbor_values", scan)
+    monkeypatch.setattr(CompactionMeter, "read_neighbor_values", scan)
 
 
 def test_where_the_whole_fits_nothing_but_the_round_is_sent_before_it(monkeypatch):
@@ -140,7 +140,7 @@ def test_an_alarm_between_the_steps_of_a_purge_does_not_either(stage):
 
 def test_large_values_that_lie_apart_from_the_history_need_no_room_on_the_disk(monkeypatch):
     stage = Stage(monkeypatch, STATES["tight disk"])
-    monkeypatch.setattr(stepping._Store, "read_neighbor_values", AsyncMock(return_value=SMALL))
+    monkeypatch.setattr(CompactionMeter, "read_neighbor_values", AsyncMock(return_value=SMALL))
     assert compact(stage).reason == "raw"
 
 
@@ -206,7 +206,7 @@ def test_the_steps_do_not_wait_for_the_lock_of_a_defragmentation(stage, monkeypa
 
 def test_the_steps_go_on_if_the_store_cannot_be_scanned(stage, said, monkeypatch):
     scan = AsyncMock(side_effect=MemberUnreachable("the seed is down"))
-    monkeypatch.setattr(stepping._Store, "read_neighbor_values", scan)
+    monkeypatch.setattr(CompactionMeter, "read_neighbor_values", scan)
     assert (compact(stage).reason, stage.sent, scan.called) == ("won", ("steps", 1), True)
     assert "warning" not in said()
 

@@ -21,7 +21,7 @@ OBJECT = {
 
 async def test_a_denial_is_waited_out_only_as_long_as_an_api_server_starts(monkeypatch):
     monkeypatch.setattr(compression_object, "_POLL_SECONDS", 0.001)
-    monkeypatch.setattr(compression_object, "_STARTS_WITHIN", 0.0015)
+    monkeypatch.setattr(compression_object, "_API_SERVER_START_SECONDS", 0.0015)
     api, denial = AsyncMock(), Forbidden("no")
     api.get.side_effect = [Unavailable("away"), denial, OBJECT, denial, denial]
     async with aclosing(CompressionObject(api, None).newest(COMPRESSIONS, OBJECT)) as seen:

@@ -99,7 +99,7 @@ async def test_an_object_that_may_have_a_newer_revision_is_told_from_a_refused_o
     writer = object_writer.ObjectWriter(plane, etcd, PODS, accept_changes=False)
     for _ in range(2):
         await writer.write([PendingValue(1, KEY, 1)])
-        assert (writer.replaced, writer.changed) == (set(), changed)
+        assert (writer.last_portion.replaced, writer.last_portion.maybe_newer) == (set(), changed)
 
 
 @pytest.mark.parametrize(
