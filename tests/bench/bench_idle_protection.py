@@ -21,7 +21,7 @@ from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
-from etcdmaint.cli.commands.connect import COMPACTION
+from etcdmaint.cli.connect.objects import COMPACTION
 from tests.bench.bench_cpu_quota import bundle_of
 from tests.bench.bench_operator import cpu_seconds
 from tests.bench.bench_policies import HISTORY, NAMESPACE, add_policy, real_status

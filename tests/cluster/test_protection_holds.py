@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from etcdmaint.cli.commands.connect import POLICY
+from etcdmaint.cli.connect.objects import POLICY
 from tests.cluster.objects import ask, condition, connect, create, defragmentations, path_of, runs
 from tests.cluster.operators import until
 from tests.etcd.aged_twins import AgedScene, is_alive, renew

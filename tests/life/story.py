@@ -9,7 +9,7 @@ import math
 from collections import Counter
 from dataclasses import dataclass, field
 
-from etcdmaint.cli.commands import connect
+from etcdmaint.cli.connect.objects import COMPACTION, POLICY, QUOTA_PROTECTION
 
 # Seconds. A ticket is taken over after about five minutes, and a rescue may follow a run of the policy.
 HEALS_WITHIN = 1200
@@ -28,12 +28,12 @@ def default_setup(endpoints):
     connection = {
         "endpoints": sorted(endpoints),
         "kubernetesStorage": {"prefix": "/registry"},
-        "compaction": connect.COMPACTION,
-        "quotaProtection": connect.QUOTA_PROTECTION,
+        "compaction": COMPACTION,
+        "quotaProtection": QUOTA_PROTECTION,
         "volumeSize": "1Ti",
         "memorySize": "1Ti",
     }
-    return connection, connect.POLICY
+    return connection, POLICY
 
 
 def etcd_pod(host, url):

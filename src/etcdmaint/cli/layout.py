@@ -2,8 +2,8 @@
 
 `lay_out` narrows a table that is too wide, in this order: it narrows the gaps, wraps its column of sentences or
 moves that below the table, stacks the words of titles, and cuts the middle out of long names. If that is not
-enough, it leaves out the columns that its caller can spare, and then splits the table into several. No figure
-is cut, and no other column is lost.
+enough, it leaves out the optional columns, and then splits the table into several. No figure is cut,
+and no other column is lost.
 """
 
 from __future__ import annotations
@@ -93,72 +93,104 @@ def shorten(names: Collection[str], width: int) -> dict[str, str] | None:
     Return None if different names would then look the same.
     """
     middle = (width - 1) // 2
-    # Names that look the same with the middle left out keep more of their beginning, or of their end.
-    heads = sorted(range(width), key=lambda head: abs(head - middle))
-    alike: dict[str, list[str]] = {}
+    # Group the names that would look the same if each lost its middle. Most groups have one name.
+    lookalikes: dict[str, list[str]] = {}
     for name in dict.fromkeys(names):
-        alike.setdefault(_elide(name, width, middle), []).append(name)
-    short: dict[str, str] = {}
-    for group in alike.values():
-        attempts = ({name: _elide(name, width, head) for name in group} for head in heads)
-        short |= next((each for each in attempts if len(set(each.values())) == len(group)), {})
-    return short if len(set(short.values())) == len(set(names)) else None
+        lookalikes.setdefault(_elide(name, width, middle), []).append(name)
+    # In each group, move the `…` away from the middle until the part in which the names differ shows.
+    head_widths = sorted(range(width), key=lambda head: abs(head - middle))
+    short_names: dict[str, str] = {}
+    for group in lookalikes.values():
+        for head in head_widths:
+            attempt = {name: _elide(name, width, head) for name in group}
+            if len(set(attempt.values())) == len(group):
+                short_names |= attempt
+                break
+    # A group may have found no such place, or now look like another group.
+    are_all_distinct = len(set(short_names.values())) == len(set(names))
+    return short_names if are_all_distinct else None
 
 
 def lay_out(
     titles: Sequence[str],
     rows: Sequence[Sequence[str]],
     *,
-    numbers: Collection[str] = (),
-    reason: str = "",
+    number_columns: Collection[str] = (),
+    sentence_column: str = "",
     width: int | None = None,
-    live: bool = False,
-    spare: Sequence[str] = (),
+    is_live_view: bool = False,
+    optional_columns: Sequence[str] = (),
 ) -> list[Line]:
     """Lay a table out within `width`, or as wide as its content without one.
 
-    `numbers` are the titles of the columns that are aligned to the right. `reason` is that of a column of
-    sentences. A `live` table fills a screen: its names may be shorter, and no note says so. The `spare`
-    columns are left out, in that order, while the table would be split.
+    Columns are named by their titles. `number_columns` are aligned to the right, and are never cut.
+    `sentence_column` holds prose, which can be wrapped. `optional_columns` are left out, in that order, while
+    the table would have to be split. A live view fills a screen, so its names may be shorter, and no note says
+    what was shortened or left out.
     """
     columns = [
-        _Column((title,), tuple(cells), title in numbers)
+        _Column(title=(title,), cells=tuple(cells), is_number=title in number_columns)
         for title, *cells in zip(titles, *rows, strict=True)
     ]
-    if width is not None:
-        columns = [each for each in columns if each.title != (reason,) or any(each.cells)]
-        titles = [each.title[0] for each in columns]
-    if width is None or _table_width(columns, _GAP) <= width:
+    if width is None:
         return list(_render(columns, _GAP))
-    notes: list[str] = []
-    if reason in titles and _table_width(columns) > width:
-        sentences = columns.pop(position := titles.index(reason))
-        if (free_width := width - _table_width(columns) - _NARROW_GAP) >= _MIN_SENTENCE_WIDTH:
-            columns.insert(position, replace(sentences, folded_at=free_width))
-        else:
-            notes = _notes(columns[0], sentences)
+    # On a terminal, a column of sentences that has none is not worth its room.
+    columns = [each for each in columns if each.title != (sentence_column,) or any(each.cells)]
+    if _table_width(columns, _GAP) <= width:
+        return list(_render(columns, _GAP))
+
+    columns, notes = _wrap_or_move_sentences(columns, sentence_column, width)
+    min_name_width = _MIN_LIVE_NAME_WIDTH if is_live_view else _MIN_NAME_WIDTH
+    tables, left_out = _fit_without_optional(columns, optional_columns, width, min_name_width)
+    if not is_live_view:
+        if left_out:
+            notes.append(f"There is no room for {format_list(left_out)}. Add `| cat` to see all.")
+        elif any(column.is_shortened for table in tables for column in table):
+            notes.append(_SHORTENED)
+
     lines: list[Line] = []
-    min_name_width = _MIN_LIVE_NAME_WIDTH if live else _MIN_NAME_WIDTH
-    tables = _narrowed(columns, width, min_name_width)
-    left_out: list[str] = []
-    for title in spare:
-        if len(tables) > 1:
-            left_out.append(title)
-            columns = [each for each in columns if each.title != (title,)]
-            tables = _narrowed(columns, width, min_name_width)
     for table in tables:
-        lines += [
-            Line(""),
-            *_render(table, _GAP if _table_width(table, _GAP) <= width else _NARROW_GAP),
-        ]
-    if not live and left_out:
-        notes.append(f"There is no room for {format_list(left_out)}. Add `| cat` to see all.")
-    elif not live and any(column.is_shortened for table in tables for column in table):
-        notes.append(_SHORTENED)
+        gap = _GAP if _table_width(table, _GAP) <= width else _NARROW_GAP
+        lines += [Line(""), *_render(table, gap)]
     if notes:
         lines += [Line(""), *(Line(line) for note in notes for line in wrap(note, width, "  "))]
     # Drop the empty line before the first table.
     return lines[1:]
+
+
+def _wrap_or_move_sentences(
+    columns: list[_Column], title: str, width: int
+) -> tuple[list[_Column], list[str]]:
+    """Return the columns, and the notes to print below them.
+
+    In a table that is too wide, the column `title` is wrapped to the room that the others leave. If that is too
+    narrow to read, its sentences become the notes instead.
+    """
+    titles = [column.title[0] for column in columns]
+    if title not in titles or _table_width(columns) <= width:
+        return columns, []
+    others = list(columns)
+    position = titles.index(title)
+    sentences = others.pop(position)
+    free_width = width - _table_width(others) - _NARROW_GAP
+    if free_width < _MIN_SENTENCE_WIDTH:
+        return others, _notes(others[0], sentences)
+    return [*others[:position], replace(sentences, folded_at=free_width), *others[position:]], []
+
+
+def _fit_without_optional(
+    columns: list[_Column], optional_titles: Sequence[str], width: int, min_name_width: int
+) -> tuple[list[list[_Column]], list[str]]:
+    """Leave out optional columns until one table suffices. Return the tables, and the titles left out."""
+    tables = _fit_or_split(columns, width, min_name_width)
+    left_out: list[str] = []
+    for title in optional_titles:
+        if len(tables) == 1:
+            break
+        left_out.append(title)
+        kept = [column for column in columns if column.title[0] not in left_out]
+        tables = _fit_or_split(kept, width, min_name_width)
+    return tables, left_out
 
 
 def _table_width(columns: Sequence[_Column], gap: int = _NARROW_GAP) -> int:
@@ -174,21 +206,28 @@ def _notes(names: _Column, sentences: _Column) -> list[str]:
     return [f"{', '.join(rows)}: {sentence}" for sentence, rows in owners.items()]
 
 
-def _narrowed(columns: list[_Column], width: int, min_name_width: int) -> list[list[_Column]]:
-    """Return one table that fits, or else several that each begin with the first column."""
+def _fit_or_split(columns: list[_Column], width: int, min_name_width: int) -> list[list[_Column]]:
+    """Return one table if stacked titles and shorter names make it fit, and otherwise several."""
     if _table_width(columns) > width:
-        columns = list(map(_with_stacked_title, columns))
-    if _table_width(shortened := _with_short_names(columns, width, min_name_width)) <= width:
+        columns = [_with_stacked_title(column) for column in columns]
+    shortened = _with_short_names(columns, width, min_name_width)
+    if _table_width(shortened) <= width:
         return [shortened]
+    return _split(columns, width, min_name_width)
+
+
+def _split(columns: list[_Column], width: int, min_name_width: int) -> list[list[_Column]]:
+    """Spread the columns over tables. Each repeats the first column, whose names get half the width."""
     first, *others = columns
-    (first,) = _with_short_names([first], width // 2, min_name_width)
-    if first.width > width // 2 and not first.is_number:
-        first = replace(first, folded_at=width // 2)
+    half_width = width // 2
+    (first,) = _with_short_names([first], half_width, min_name_width)
+    if first.width > half_width and not first.is_number:
+        first = replace(first, folded_at=half_width)
+    room = max(width - first.width - _NARROW_GAP, 1)
     tables = [[first]]
     for column in others:
         if len(tables[-1]) > 1 and _table_width([*tables[-1], column]) > width:
             tables.append([first])
-        room = max(width - first.width - _NARROW_GAP, 1)
         tables[-1].append(column if column.is_number else replace(column, folded_at=room))
     return tables
 
@@ -203,37 +242,40 @@ def _with_stacked_title(column: _Column) -> _Column:
 def _with_short_names(columns: Sequence[_Column], width: int, min_name_width: int) -> list[_Column]:
     """Shorten the widest columns of names until the table fits, or none can be any shorter."""
     fitted = list(columns)
-    candidates = {n for n, column in enumerate(columns) if not column.is_number}
-    while candidates and (excess := _table_width(fitted) - width) > 0:
-        position, *others = sorted(candidates, key=lambda n: (-fitted[n].width, n))
-        current_width = fitted[position].width
-        cells = columns[position].cells
-        runner_up = max((fitted[n].width for n in others), default=0)
+    shrinkable = {index for index, column in enumerate(columns) if not column.is_number}
+    while shrinkable and (excess := _table_width(fitted) - width) > 0:
+        widest, *others = sorted(shrinkable, key=lambda index: (-fitted[index].width, index))
+        current_width = fitted[widest].width
+        next_widest_width = max((fitted[index].width for index in others), default=0)
         # Cut no more than is needed, and only down to the next widest column, so that the columns share the
         # loss. With widths of 40 and 30 and an excess of 15, the first goes to 30, and then both shrink.
         target_width = max(
-            current_width - excess, min(runner_up, current_width - 1), min_name_width
+            current_width - excess, min(next_widest_width, current_width - 1), min_name_width
         )
-        short = next(
-            filter(None, (shorten(cells, room) for room in range(target_width, current_width))),
-            None,
-        )
-        if short:
-            column = replace(
-                columns[position], cells=tuple(short[cell] for cell in cells), is_shortened=True
-            )
-        if short and column.width < current_width:
-            fitted[position] = column
+        # Start from the whole names each time, so that none gets a second `…`.
+        shortened = _shortened_column(columns[widest], range(target_width, current_width))
+        if shortened and shortened.width < current_width:
+            fitted[widest] = shortened
         else:
-            candidates.remove(position)
+            shrinkable.remove(widest)
     return fitted
+
+
+def _shortened_column(column: _Column, widths: range) -> _Column | None:
+    """Shorten the names to the first of `widths` at which they still differ. Return None if there is none."""
+    for width in widths:
+        if short_names := shorten(column.cells, width):
+            cells = tuple(short_names[cell] for cell in column.cells)
+            return replace(column, cells=cells, is_shortened=True)
+    return None
 
 
 def _elide(name: str, width: int, head: int) -> str:
     """Cut a name to `width`: its first `head` columns, `…`, and as much of its end as fits."""
     if width_of(name) <= width:
         return name
-    return f"{_beginning(name, head)}…{_beginning(name[::-1], width - head - 1)[::-1]}"
+    ending = _beginning(name[::-1], width - head - 1)[::-1]
+    return f"{_beginning(name, head)}…{ending}"
 
 
 def _beginning(text: str, width: int) -> str:

@@ -18,8 +18,8 @@ from types import SimpleNamespace
 from unittest import mock
 
 from etcdmaint import operator
-from etcdmaint.cli.commands.connect import NAME, NAMESPACE
 from etcdmaint.cli.compaction.compacting import compact_until_now
+from etcdmaint.cli.connect.objects import NAME, NAMESPACE
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.compression.resources import Keyspace

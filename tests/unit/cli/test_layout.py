@@ -19,7 +19,9 @@ def test_every_table_fits_and_has_its_figures_whole(
 ) -> None:
     cells = [(name, other, f"{size}.9Ki", "some words " * 20) for name, other, size in rows]
     titles = ("NAME", "OTHER", "SAVED BYTES", "WHY")
-    lines = lay_out(titles, cells, numbers={"SAVED BYTES"}, reason="WHY", width=width)
+    lines = lay_out(
+        titles, cells, number_columns={"SAVED BYTES"}, sentence_column="WHY", width=width
+    )
     table = [
         line.text
         for line in lines
@@ -54,7 +56,7 @@ def test_names_that_differ_only_far_from_both_ends_are_not_shortened() -> None:
 def test_reasons_go_below_a_narrow_table_once_each() -> None:
     why = "BelowThreshold: 1Mi reclaimable"
     rows = [("etcd-0", "Skipped", why), ("etcd-1", "Skipped", why)]
-    lines = lay_out(("MEMBER", "OUTCOME", "WHY"), rows, reason="WHY", width=47)
+    lines = lay_out(("MEMBER", "OUTCOME", "WHY"), rows, sentence_column="WHY", width=47)
     assert [line.text for line in lines] == [
         "MEMBER   OUTCOME",
         "etcd-0   Skipped",
@@ -66,7 +68,7 @@ def test_reasons_go_below_a_narrow_table_once_each() -> None:
 
 def test_a_table_of_too_many_figures_is_split_and_each_part_names_the_rows() -> None:
     row = ("etcd-0", "1234567.9Ki", "2234567.9Ki", "3234567.9Ki")
-    lines = lay_out(("MEMBER", "A", "B", "C"), [row], numbers="ABC", width=35)
+    lines = lay_out(("MEMBER", "A", "B", "C"), [row], number_columns="ABC", width=35)
     assert [line.text.split() for line in lines] == [
         ["MEMBER", "A", "B"],
         list(row[:3]),

@@ -1,16 +1,15 @@
 """`etcdmaint compression disable`: stores resources uncompressed again, and verifies that.
 
-The *policy* says which resources are compressed. Each API server loads it from a `file`, which is rendered from
-the StorageCompressionConfiguration. The *fleet* is the cluster's API servers. *Gateways* are proxies that
-compress for older API servers.
-
-`history` is the seconds that a compaction keeps. `accept_growth` goes on although the uncompressed values may
-not fit. `accept_changes` also rewrites objects whose content the write would change.
+Kubernetes 1.37 cannot read compressed values, so a downgrade needs them all rewritten. That makes etcd grow, so
+the command first checks that they fit, and asks the user. It then takes the resources out of the
+StorageCompressionConfiguration, from which the API servers' policy file is rendered. Finally it waits until the
+stored objects are rewritten, and verifies the result.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 import click
 
@@ -30,6 +29,10 @@ from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.compression.policy import entries_with, entries_without
 from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.quantities import format_list
+
+if TYPE_CHECKING:
+    from etcdmaint.kube.client import Json, KubeApi
+    from etcdmaint.rollout.servers.fleet import ApiServerSet
 
 
 @click.command("disable", epilog="\b\nExit codes besides 0, 1, 2, 3 and 130:\n  15  not verified")
@@ -53,69 +56,124 @@ def disable(
     control-plane host needs, waits for the migration, and ends with the answer of `storage verify-downgrade`.
     Encrypted values cannot be verified without the keys. You can interrupt it, and run it again.
     """
+    return run_until_signal(
+        _disable(
+            connection,
+            options,
+            resources,
+            history_seconds=history,
+            accept_growth=accept_growth,
+            accept_changes=accept_changes,
+        )
+    )
+
+
+async def _disable(
+    connection: ConnectionOptions,
+    options: CompressionOptions,
+    resources: tuple[tuple[str, str], ...],
+    *,
+    history_seconds: float,
+    accept_growth: bool,
+    accept_changes: bool,
+) -> int:
+    """Run the command, and return its exit code. Each resource is (group, plural); none means all."""
     from etcdmaint.cli.compression.downgrade import verify_cluster
     from etcdmaint.cli.compression.hosts import print_host_steps, warn_of_restarts
     from etcdmaint.cli.compression.migration import MigrationFollower
     from etcdmaint.cli.compression.plan import control_plane, render_policy_file
-    from etcdmaint.kube.api_servers.gateway_routes import served_resource
     from etcdmaint.rollout.plan import EVENTS
 
     names = format_list(resource_display_name(*each) for each in resources) or "all resources"
+    async with control_plane(connection, options) as plane:
+        # This raises unless all API servers are up, can compress, and store their objects in this etcd.
+        api_servers = await plane.proven_fleet()
 
-    async def work() -> int:
-        async with control_plane(connection, options) as plane:
-            # This raises unless all API servers are up, can compress, and store their objects in this etcd.
-            fleet = await plane.proven_fleet()
-            # Without an object, it is not known what else the API servers compress.
-            objects = plane.objects
-            existing = await (objects.require() if resources else objects.find_unless_elsewhere())
-            spec = {**(existing or {}).get("spec", {}), "migration": {"enabled": True}}
-            # A manifest may keep spec.gateway after API servers have taken over. So refuse only if none of
-            # them has loaded a policy file.
-            if spec.pop("gateway", {}).get("compress") and not fleet.loaded_policy_hashes:
-                raise click.ClickException(
-                    "gateways compress in this cluster: use `etcdmaint gateway disable`"
-                )
-            spec["resources"] = spec.get("resources", []) if resources else []
-            for resource in resources:
-                selected = render_policy_file(spec).policy.rule_for(*resource).compresses
-                if not selected and await served_resource(plane.api, *resource) is None:
-                    raise click.ClickException(
-                        f"the policy does not compress {resource_display_name(*resource)}, "
-                        f"and the API server does not serve it"
-                    )
-                spec["resources"] = entries_without(
-                    spec["resources"], resource_display_name(*resource)
-                )
-                if render_policy_file(spec).policy.rule_for(*resource).compresses:  # by a wildcard
-                    spec["resources"] = entries_with(
-                        spec["resources"], resource_display_name(*resource), "None"
-                    )
-            file = render_policy_file(spec)
-            await plane.show_effect(
-                existing or {}, file.policy, fleet, force=accept_growth, history=history
-            )
-            console.print_line(
-                "Older snapshots may hold compressed values, which 1.37 cannot read."
-            )
-            warn_of_restarts(file, fleet)
-            question = f"Stop compressing {names}, rewrite the stored objects, and defragment etcd?"
-            if not options.yes and not console.confirm(question):
-                return ExitCode.DONE
-            obj = await plane.objects.replace_spec(existing, spec)
-            await print_host_steps(plane.api, file, fleet)
-            follower = MigrationFollower(plane, obj, history, accept_changes=accept_changes)
-            await follower.follow_to_end()
-            urls = [f"https://{each.address}" for each in fleet.servers]
-            scope = replace(plane.scope, resources=resources)
-            result = await verify_cluster(connection, scope, urls, [file.policy])
-        unverified = [each for each in result.resources if not each.verified]
-        replace(result, resources=unverified).print_for_people(wide=False)
-        if any(each.resource == EVENTS for each in unverified):
-            console.print_line("Events are not rewritten: run this again when they have expired.")
-        if not result.verified:
-            return ExitCode.NOT_VERIFIED
-        follower.require_complete()
-        return ExitCode.DONE
+        # Work out the new StorageCompressionConfiguration.
+        if resources:
+            # The other resources stay compressed, and only the existing object says which those are.
+            existing: Json | None = await plane.objects.require()
+        else:
+            existing = await plane.objects.find_unless_elsewhere()
+        old_spec = (existing or {}).get("spec", {})
+        _refuse_if_gateways_compress(old_spec, api_servers)
+        spec = await _spec_without(plane.api, old_spec, resources)
+        policy_file = render_policy_file(spec)
 
-    return run_until_signal(work())
+        # Print the new sizes, which raises if they may not fit, and ask the user.
+        await plane.show_effect(
+            existing or {},
+            policy_file.policy,
+            api_servers,
+            force=accept_growth,
+            history=history_seconds,
+        )
+        console.print_line("Older snapshots may hold compressed values, which 1.37 cannot read.")
+        warn_of_restarts(policy_file, api_servers)
+        question = f"Stop compressing {names}, rewrite the stored objects, and defragment etcd?"
+        if not options.yes and not console.confirm(question):
+            return ExitCode.DONE
+
+        # Make the change, wait for the migration, and verify what etcd holds then.
+        updated = await plane.objects.replace_spec(existing, spec)
+        await print_host_steps(plane.api, policy_file, api_servers)
+        follower = MigrationFollower(plane, updated, history_seconds, accept_changes=accept_changes)
+        await follower.follow_to_end()
+        urls = [f"https://{server.address}" for server in api_servers.servers]
+        scope = replace(plane.scope, resources=resources)
+        result = await verify_cluster(connection, scope, urls, [policy_file.policy])
+    unverified = [each for each in result.resources if not each.verified]
+    replace(result, resources=unverified).print_for_people(wide=False)
+    if any(each.resource == EVENTS for each in unverified):
+        console.print_line("Events are not rewritten: run this again when they have expired.")
+    if not result.verified:
+        return ExitCode.NOT_VERIFIED
+    follower.require_complete()
+    return ExitCode.DONE
+
+
+def _refuse_if_gateways_compress(spec: Json, api_servers: ApiServerSet) -> None:
+    """Raise if gateways, the proxies in front of etcd, compress instead of the API servers.
+
+    A manifest may keep spec.gateway after API servers have taken over. So this refuses only if none of them has
+    loaded a policy file.
+    """
+    if spec.get("gateway", {}).get("compress") and not api_servers.loaded_policy_hashes:
+        raise click.ClickException(
+            "gateways compress in this cluster: use `etcdmaint gateway disable`"
+        )
+
+
+async def _spec_without(
+    api: KubeApi, old_spec: Json, resources: tuple[tuple[str, str], ...]
+) -> Json:
+    """Return a spec that migrates, has no gateway, and no longer compresses these resources, or any if none.
+
+    Raises ClickException for a resource that is neither compressed nor served.
+    """
+    from etcdmaint.kube.api_servers.gateway_routes import served_resource
+
+    spec = {**old_spec, "migration": {"enabled": True}}
+    spec.pop("gateway", None)
+    spec["resources"] = spec.get("resources", []) if resources else []
+    for group, plural in resources:
+        name = resource_display_name(group, plural)
+        if (
+            not _compresses(spec, group, plural)
+            and await served_resource(api, group, plural) is None
+        ):
+            raise click.ClickException(
+                f"the policy does not compress {name}, and the API server does not serve it"
+            )
+        spec["resources"] = entries_without(spec["resources"], name)
+        if _compresses(spec, group, plural):
+            # A wildcard still selects the resource, so it needs an entry of its own that excludes it.
+            spec["resources"] = entries_with(spec["resources"], name, algorithm="None")
+    return spec
+
+
+def _compresses(spec: Json, group: str, plural: str) -> bool:
+    """Whether API servers would compress a resource under this spec. Raises if the spec is not valid."""
+    from etcdmaint.cli.compression.plan import render_policy_file
+
+    return render_policy_file(spec).policy.rule_for(group, plural).compresses

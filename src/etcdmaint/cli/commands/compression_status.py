@@ -1,8 +1,8 @@
-"""`etcdmaint compression status`: shows the policy, the file of each API server, and the migration.
+"""`etcdmaint compression status`: shows how far a change of the compression policy has come.
 
-The *policy* says which resources are compressed, and each API server loads it from a file. The *fleet*, all API
-servers, has *converged* when each has loaded the current one. The *migration* then rewrites the stored objects.
-*Gateways* are proxies that compress for API servers that are `addresses_before_1_38` to do it themselves.
+The StorageCompressionConfiguration says which resources are to be compressed. A change of it is done when every
+API server has loaded the new policy file, and the operator has migrated (rewritten) the stored objects. This
+command asks the API servers itself, takes the rest from the object's status, and lists what is not done yet.
 """
 
 from __future__ import annotations
@@ -22,9 +22,13 @@ from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 
 if TYPE_CHECKING:
-    from etcdmaint.api.compression import ApiServerRow, MigrationStatus
+    from etcdmaint.api.compression import ApiServerRow, MigrationStatus, StorageCompressionStatus
+    from etcdmaint.api.conditions import Condition
+    from etcdmaint.kube.client import Json
+    from etcdmaint.rollout.servers.fleet import ApiServerSet
 
-_POLICY = {True: "current", False: "other", None: "unknown"}
+_POLICY_CELL_BY_IS_CURRENT = {True: "current", False: "other", None: "unknown"}
+_SHORT_HASH_LENGTH = len("sha256:") + 12
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,12 +41,15 @@ class CompressionResult(console.CommandResult):
     compressed: Sequence[str]
     excluded: Sequence[str]
     hash: str
+    """The hash of the policy file that the API servers should have."""
     converged: bool | None
+    """Whether every API server has loaded that policy. None if that is not known."""
     api_servers: Sequence[ApiServerRow]
     migration: MigrationStatus | None
     problems: Sequence[str]
     warnings: Sequence[str] = ()
     knows_policy: bool = field(default=True, metadata={"shown": False})
+    """False if there is no StorageCompressionConfiguration."""
 
     def print_for_people(self, *, wide: bool) -> None:
         """Print a line for each API server, and then the policy and the migration."""
@@ -50,8 +57,8 @@ class CompressionResult(console.CommandResult):
             (
                 each.address,
                 each.version or "-",
-                "-" if each.hash is None else each.hash[: None if wide else 19] or "none",
-                _POLICY[each.current] if self.knows_policy else "-",
+                _hash_cell(each.hash, wide=wide),
+                _POLICY_CELL_BY_IS_CURRENT[each.current] if self.knows_policy else "-",
             )
             for each in self.api_servers
         ]
@@ -70,6 +77,15 @@ class CompressionResult(console.CommandResult):
             console.print_line(f"Warning: {warning}")
 
 
+def _hash_cell(file_hash: str | None, *, wide: bool) -> str:
+    """Format the hash of an API server's policy file. It is None if unknown, and "" without a file."""
+    if file_hash is None:
+        return "-"
+    if not file_hash:
+        return "none"
+    return file_hash if wide else file_hash[:_SHORT_HASH_LENGTH]
+
+
 @click.command("status")
 @with_connection(ETCD_OF_KUBECONFIG, kubernetes=True)
 @output_option()
@@ -84,68 +100,88 @@ def status(connection: ConnectionOptions, style: str) -> int:
 
 
 async def _read(connection: ConnectionOptions) -> CompressionResult:
-    """Ask the API servers, read the operator's report, and list what is not done yet.
-
-    The operator's conditions count only if they are about the object's current generation.
-    """
+    """Ask the API servers, read the status that the operator has reported, and build the result."""
     from etcdmaint.api.compression import StorageCompressionStatus
-    from etcdmaint.api.conditions import find_condition
     from etcdmaint.api.metadata import generation_of
     from etcdmaint.cli.compression.plan import render_policy_file
     from etcdmaint.compression.policy_selectors import format_selector
-    from etcdmaint.rollout.servers.fleet import (
-        BEHIND_GATEWAY,
-        converged_condition,
-        read_api_servers,
-        server_rows,
-    )
+    from etcdmaint.rollout.servers.fleet import converged_condition, read_api_servers, server_rows
     from etcdmaint.rollout.servers.kubeadm import survives_upgrade
 
     async with connection.kubernetes.api() as api:
         objects = CompressionObject(api, connection.object_name)
         obj = await objects.find_unless_elsewhere() or {}
-        fleet = await read_api_servers(api)
-        spec = obj.get("spec", {})
+        api_servers = await read_api_servers(api)
         reported = StorageCompressionStatus.from_object(obj)
-        policy = render_policy_file(spec).policy
+        policy = render_policy_file(obj.get("spec", {})).policy
         # Whether `kubeadm upgrade` would keep the API servers' flags; None if that does not apply.
-        upgrade = await survives_upgrade(api, fleet, policy)
-    convergence = converged_condition(fleet, policy)
-    # A status is True, False, or None for unknown.
-    problems = [] if convergence.status else [convergence.message]
-    if convergence.status is False and not obj:
-        problems = ["no StorageCompressionConfiguration describes the file of the API servers"]
-    elif (
-        problems and "gateway" in spec and ("migration" not in spec or fleet.addresses_before_1_38)
-    ):
-        problems = ["this policy is for gateways: see `etcdmaint gateway status`"]
+        upgrade = await survives_upgrade(api, api_servers, policy)
+    convergence = converged_condition(api_servers, policy)
+    # A status about an earlier generation of the object says nothing about the present policy.
     is_report_current = not obj or reported.observed_generation == generation_of(obj)
-    if not is_report_current:
+    problems = _convergence_problems(convergence, obj, api_servers)
+    if is_report_current:
+        problems = _with_reported_problems(problems, reported, api_servers)
+    else:
         problems.append("the operator has not seen this policy yet")
-    ready = find_condition(reported.conditions if is_report_current else (), "Ready") or {}
-    if ready.get("status") == "False" and (
-        fleet.addresses_before_1_38 or ready.get("reason") == "Forbidden"
-    ):
-        # The operator knows its own rights, and the gateways.
-        problems = [str(ready.get("message"))]
-    problems += [
-        str(each.get("message"))
-        for each in (reported.conditions if is_report_current else ())
-        if each.get("status") != "True"
-        and (each.get("type") in ("Fits", "Migrated") or each.get("reason") == BEHIND_GATEWAY)
-    ]
     warnings = [upgrade.message] if upgrade and not upgrade.status else []
     if not obj:
-        # Gateways go on compressing after their object was deleted.
+        # Gateways, the proxies that compress for API servers before 1.38, go on after the object is deleted.
         warnings.append(f"{objects.not_found}. For gateways, see `etcdmaint gateway status`")
+    rules = policy.selected.items()
     return CompressionResult(
-        [format_selector(each) for each, rule in policy.selected.items() if rule.compresses],
-        [format_selector(each) for each, rule in policy.selected.items() if not rule.compresses],
-        policy.hash,
-        convergence.status,
-        server_rows(fleet, policy),
-        reported.migration if is_report_current else None,
-        list(dict.fromkeys(problems)),
-        warnings,
+        compressed=[format_selector(selector) for selector, rule in rules if rule.compresses],
+        excluded=[format_selector(selector) for selector, rule in rules if not rule.compresses],
+        hash=policy.hash,
+        converged=convergence.status,
+        api_servers=server_rows(api_servers, policy),
+        migration=reported.migration if is_report_current else None,
+        problems=list(dict.fromkeys(problems)),
+        warnings=warnings,
         knows_policy=bool(obj),
     )
+
+
+def _convergence_problems(
+    convergence: Condition, obj: Json, api_servers: ApiServerSet
+) -> list[str]:
+    """Return the one reason why not all API servers are known to have loaded the policy, or nothing.
+
+    The condition's own message may advise installing the policy or upgrading. That would mislead if there is no
+    policy, or if it is meant for gateways, so these cases come first.
+    """
+    if convergence.status:
+        return []
+    if convergence.status is False and not obj:
+        return ["no StorageCompressionConfiguration describes the file of the API servers"]
+    spec = obj.get("spec", {})
+    # A manifest may keep spec.gateway after API servers have taken over, so that field alone does not decide.
+    has_api_server_rollout = "migration" in spec and not api_servers.addresses_before_1_38
+    if "gateway" in spec and not has_api_server_rollout:
+        return ["this policy is for gateways: see `etcdmaint gateway status`"]
+    return [convergence.message]
+
+
+def _with_reported_problems(
+    own_problems: list[str], reported: StorageCompressionStatus, api_servers: ApiServerSet
+) -> list[str]:
+    """Combine the problems that this command has found with those in the operator's conditions."""
+    from etcdmaint.api.conditions import find_condition
+    from etcdmaint.rollout.servers.fleet import BEHIND_GATEWAY
+
+    problems = list(own_problems)
+    ready = find_condition(reported.conditions, "Ready") or {}
+    # Only the operator knows which rights it lacks, and whether gateways serve the API servers before 1.38. In
+    # these cases, its reason for not being ready replaces ours.
+    operator_knows_more = ready.get("reason") == "Forbidden" or api_servers.addresses_before_1_38
+    if ready.get("status") == "False" and operator_knows_more:
+        problems = [str(ready.get("message"))]
+    # This command does not check the room in etcd, the migration, or whether an API server uses a gateway.
+    for condition in reported.conditions:
+        is_not_checked_here = (
+            condition.get("type") in ("Fits", "Migrated")
+            or condition.get("reason") == BEHIND_GATEWAY
+        )
+        if is_not_checked_here and condition.get("status") != "True":
+            problems.append(str(condition.get("message")))
+    return problems

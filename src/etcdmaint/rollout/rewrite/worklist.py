@@ -1,9 +1,11 @@
-"""Lists the values that a rewrite stores again, and computes how many of them fit into one batch.
+"""Lists the values that a rewrite stores again, and computes how many can be written between two compactions.
 
-A *batch* is the writes between two compactions. Its compaction *copies* the other values on the pages that it
-frees, and those copies need room too. etcd's file is sorted by revision, so the values are taken oldest first:
-a compaction then frees whole pages, and copies little. A rewritten value moves to the end of the file, so one
-scan serves all batches. `batches.py` and `batch_plan.py` use the list.
+A rewritten value takes room twice until a compaction removes its old revision, so a large rewrite goes in
+batches, with a compaction after each. The compaction needs room too: etcd's storage is copy-on-write, so to
+remove an old revision it copies the other values on that page, its neighbors.
+
+etcd's file is sorted by revision, so the values are taken oldest first: a compaction then frees whole pages,
+and copies little. A rewritten value moves to the end of the file, so one scan serves all batches.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ from etcdmaint.storage.scan import ALL_KEYS, ScanProgress, Span
 from etcdmaint.storage.usage import entry_file_bytes
 
 KeyScanner = Callable[[ScanProgress, Callable[[Iterable[KeyValue]], object]], Awaitable[None]]
-"""Reads some keys, as `Scanner.feed` does."""
+"""Scans the given key ranges, and passes each page of values to the callback."""
 
 
 def largest_count_that_fits(most: int, fits: Callable[[int], bool]) -> int:
@@ -38,27 +40,35 @@ def largest_count_that_fits(most: int, fits: Callable[[int], bool]) -> int:
 
 
 class Worklist:
-    """The values to write, and their neighbors in the file. All sizes are bytes of the file.
+    """The values to write, and their neighbors in the file. All sizes are bytes of etcd's file.
 
-    Fill it by a scan of the sorted `spans`, through `record_scanned` and `add`, before you ask
-    anything. `first` and `end` select values as in a slice.
-    Without `has_exact_sizes`, their new sizes are upper bounds.
+    It is used in two phases, which must not overlap:
+
+    1. Scan the sorted key ranges `spans`. Give every value to `record_scanned`, and those to write to `add`.
+    2. Ask. The first question that needs the recorded rows sorts them, caches the result, and frees the rows
+       to save memory. Whatever is recorded after that is not seen.
+
+    `read_other_keys` is the exception. It may come later, because the neighbors are not looked at until all
+    keys are scanned. In all methods, `first` and `end` select `values[first:end]`.
     """
 
     def __init__(self, spans: Sequence[Span] = ()) -> None:
         self.spans = tuple(spans)
+        # The caller clears this if the new sizes of some values are only upper bounds.
         self.has_exact_sizes = True
         self._pending = PackedRows()
-        self._lengths = PackedRows()
-        self._sizes = Counter[int]()
-        # A page is copied whole, also if little stays on it.
-        self._neighbors = Neighbors(self._revisions(), slack=PAGE_BYTES)
+        self._revisions_and_lengths = PackedRows()
+        self._count_by_size = Counter[int]()
+        # A page is copied whole even if little stays on it, so each run of neighbors counts one page more.
+        self._neighbors = Neighbors(self._lazy_revisions(), slack=PAGE_BYTES)
 
     def record_scanned(self, entries: Sequence[KeyValue]) -> None:
         """Record the revision and size of scanned values, whether they are to be written or not."""
         self._neighbors.take(entries)
-        self._lengths.extend((kv.mod_revision, len(kv.key) + len(kv.value)) for kv in entries)
-        self._sizes.update(map(entry_file_bytes, entries))
+        self._revisions_and_lengths.extend(
+            (kv.mod_revision, len(kv.key) + len(kv.value)) for kv in entries
+        )
+        self._count_by_size.update(map(entry_file_bytes, entries))
 
     def add(self, pending: Iterable[PendingValue]) -> None:
         """Record values that are to be written again."""
@@ -80,7 +90,8 @@ class Worklist:
         if others:
             await feed(ScanProgress(others), lambda entries: self.record_scanned(list(entries)))
         self.spans = (ALL_KEYS,)
-        await asyncio.to_thread(self.db_size_after_defrag, 0)  # The first call sorts all values.
+        # The first estimate sorts all values, so make it in a thread, where it does not block the event loop.
+        await asyncio.to_thread(self.db_size_after_defrag, 0)
 
     @cached_property
     def values(self) -> Sequence[PendingValue]:
@@ -89,50 +100,60 @@ class Worklist:
 
     def new_bytes(self, first: int, end: int) -> int:
         """Return what these values take once they are written."""
-        return self._new_sums[end] - self._new_sums[first]
+        return self._new_size_totals[end] - self._new_size_totals[first]
 
     def old_bytes(self, first: int, end: int) -> int:
-        """Return what these values take before, or 0 unless every key was read."""
-        return self._old_sums[end] - self._old_sums[first] if self.has_scanned_all_keys else 0
+        """Return what these values take now. That is unknown, and 0, unless all keys were scanned."""
+        return (
+            self._old_size_totals[end] - self._old_size_totals[first]
+            if self.has_scanned_all_keys
+            else 0
+        )
 
     def db_size_after_defrag(self, values_written: int) -> int:
-        """Estimate the file's size after `values_written` values are written, a compaction and a
-        defragmentation.
+        """Estimate dbSize after the first values are written, and etcd is compacted and defragmented.
 
-        Return 0 if that is not known.
+        Return 0 if there is no estimate, because not all keys were scanned or the new sizes are not exact.
         """
         if not self.has_scanned_all_keys or (values_written and not self.has_exact_sizes):
             return 0
         # The share of the store that is not rewritten yet shrinks like the whole. For example, with 75 % left
         # of a store that packs into 400 MB, and 20 MB of new values, the file has 320 MB.
-        unwritten = 1 - self.old_bytes(0, values_written) / max(1, self._stored.total_bytes)
-        return int(unwritten * self._packed_bytes) + self.new_bytes(0, values_written)
+        unwritten_share = 1 - self.old_bytes(0, values_written) / max(
+            1, self._scanned_sizes.total_bytes
+        )
+        return int(unwritten_share * self._defragmented_bytes) + self.new_bytes(0, values_written)
 
     def writable_bytes(
-        self, usage: QuotaUsage, first: int, end: int, size: int, staying: int = 0
+        self, usage: QuotaUsage, first: int, end: int, batch_bytes: int, skipped_bytes: int = 0
     ) -> int:
-        """Return the bytes that can be written, if these values are one batch that writes `size` bytes.
+        """Return the room for a batch of these values. It fits if `batch_bytes` is no more than that.
 
-        Values that are not written after all are copied like any neighbor. They take `staying` bytes.
+        The room is what the quota leaves after the copies that the batch's compaction makes. This method looks
+        up what lies around the old revisions, and `room_in_batch` does the arithmetic. `skipped_bytes` is the
+        size of the values that are not written after all. They stay on their pages, so they are copied like any
+        neighbor.
         """
         if not self.has_scanned_all_keys:
-            return room_in_batch(usage, size, end - first)
-        copied_neighbors = self._neighbors.copied(first, end) + staying
-        last_page_bytes = self._last_page_sums[end] - self._last_page_sums[first]
+            # The neighbors are not known, so the largest values are assumed.
+            return room_in_batch(usage, batch_bytes, end - first)
+        neighbor_bytes = self._neighbors.copied(first, end) + skipped_bytes
+        # A page that the compaction leaves nearly empty is merged into the one before, which is copied too.
+        preceding_page_bytes = self._preceding_page_totals[end] - self._preceding_page_totals[first]
         return room_in_batch(
-            replace(usage, values=self._stored),
-            size,
-            end - first,
-            neighbor_bytes=copied_neighbors,
-            preceding_page_bytes=last_page_bytes,
+            replace(usage, values=self._scanned_sizes),
+            size=batch_bytes,
+            count=end - first,
+            neighbor_bytes=neighbor_bytes,
+            preceding_page_bytes=preceding_page_bytes,
         )
 
     def end_of_batch(self, usage: QuotaUsage, first: int) -> int:
         """Return the index after the last value of a batch that begins now, at `first`."""
 
-        def fits(number: int) -> bool:
-            size = self.new_bytes(first, first + number)
-            return size <= self.writable_bytes(usage, first, first + number, size)
+        def fits(count: int) -> bool:
+            batch_bytes = self.new_bytes(first, first + count)
+            return batch_bytes <= self.writable_bytes(usage, first, first + count, batch_bytes)
 
         return first + largest_count_that_fits(len(self.values) - first, fits)
 
@@ -140,32 +161,34 @@ class Worklist:
         """Whether all values can be written without a compaction."""
         return self.end_of_batch(usage, 0) == len(self.values)
 
-    def _revisions(self) -> Iterator[int]:
+    def _lazy_revisions(self) -> Iterator[int]:
+        """Yield the revisions of `values`. As a generator, it reads none before `Neighbors` is first asked."""
         for value in self.values:
             yield value.revision
 
     @cached_property
-    def _stored(self) -> ValueSizes:
-        return ValueSizes.from_size_counts(self._sizes.items())
+    def _scanned_sizes(self) -> ValueSizes:
+        return ValueSizes.from_size_counts(self._count_by_size.items())
 
     @cached_property
-    def _packed_bytes(self) -> int:
+    def _defragmented_bytes(self) -> int:
         """What all scanned values take in a defragmented file. They share pages, so their order matters."""
         pages = PagePacker()
-        pages.add_all(length for _, length in self._lengths.drain())
+        pages.add_all(length for _, length in self._revisions_and_lengths.drain())
         return pages.bytes
 
     @cached_property
-    def _last_page_sums(self) -> Sequence[int]:
+    def _preceding_page_totals(self) -> Sequence[int]:
+        """Running totals of the page that stays before each value. Entry n is the sum for `values[:n]`."""
         return array("Q", accumulate(self._neighbors.last_pages(), initial=0))
 
     @cached_property
-    def _old_sums(self) -> Sequence[int]:
+    def _old_size_totals(self) -> Sequence[int]:
         """Running totals of the values' present sizes."""
         return array("Q", accumulate(self._neighbors.object_sizes(), initial=0))
 
     @cached_property
-    def _new_sums(self) -> Sequence[int]:
+    def _new_size_totals(self) -> Sequence[int]:
         """Running totals of what the values take once they are written."""
         pages = PagePacker()
         sums = array("Q", [0])

@@ -1,11 +1,12 @@
-"""Asks every API server which compression file it has loaded, and whether that is the wanted one.
+"""Asks every API server which compression policy it has loaded, and whether that is the wanted one.
 
-The *fleet* is all API servers of the cluster. It has *converged* when each has the policy's file.
-An API server reads the file once, when it starts, and reports its hash at /metrics. Kubernetes does not compare
-the hashes. API servers with different files undo each other's writes, and one older than 1.38 cannot read them.
+An API server reads its policy file once, when it starts, and reports the file's hash at /metrics. Kubernetes
+does not compare the hashes. But API servers with different files undo each other's writes, and one older than
+1.38 cannot read compressed values at all.
 
-A *frame* is a compressed value. A *gateway* is a proxy in front of etcd that compresses for older API servers.
-An API server is *behind* one if it reads through it, which a *probe* shows: a read that the gateway counts.
+`read_api_servers` collects the answers, and `converged_condition` says whether all have the wanted policy.
+`ApiServersObserver` caches the answers for the operator. It also finds API servers that compress by themselves
+and still read etcd through a gateway, the proxy that compresses for older releases.
 """
 
 from __future__ import annotations
@@ -32,44 +33,50 @@ from etcdmaint.rollout.published_policy import can_compress, read_version
 from etcdmaint.rollout.servers.routes import count_probes, read_gateway_records
 
 BEHIND_GATEWAY: Final = "BehindGateway"
-# How many resources are probed for a gateway, apart from those that the policy names. Without a gateway, each
-# probe takes seconds.
-_MORE_RESOURCES: Final = 3
+# How many resources from an API server's metrics are probed for a gateway. It is few, because a probe that no
+# gateway sees takes seconds.
+_MAX_PROBED_FROM_METRICS: Final = 3
 _LABEL: Final = re.compile(r'(\w+)="([^"]*)"')
-_STARTED: Final = re.compile(r"^process_start_time_seconds (\S+)", re.MULTILINE)
-_FRAMES: Final = ("deflate", "stored")
+_START_TIME: Final = re.compile(r"^process_start_time_seconds (\S+)", re.MULTILINE)
+# The values of the metrics' label `outcome` for a value that is in the compressed format.
+_COMPRESSED_OUTCOMES: Final = ("deflate", "stored")
 
 
 @dataclass(frozen=True, slots=True)
 class LoadedPolicy:
-    """What the metrics of one API server show about compression.
-
-    `hash` is that of its file, or "" without one.
-    `process_start_time` is its start time, which differs after a restart.
-    Since then, it has read or written compressed values of the resources in `resources_seen_compressed`, and
-    has found that its file selects those in `selected_resources`.
-    """
+    """What the metrics of one API server show about compression since it has started."""
 
     hash: str = ""
+    """The hash of its policy file, or "" without one."""
     process_start_time: str = ""
     resources_seen_compressed: frozenset[str] = frozenset()
+    """The resources of which it has read or written compressed values."""
     selected_resources: frozenset[str] = frozenset()
+    """The resources that its policy file is seen to select."""
 
     @classmethod
     def parse(cls, metrics: str) -> LoadedPolicy:
         """Read the page /metrics, with the labels of Kubernetes 1.38."""
-        framed = set[str]()
+        seen_compressed = set[str]()
         selected = set[str]()
         for labels in _samples(metrics, "operations_total"):
-            is_frame = labels.get("outcome") in _FRAMES
-            if is_frame:
-                framed.add(labels["resource"])
-            # Reading a compressed value does not show that the present file selects its resource.
-            if not is_frame or labels.get("operation") == "to_storage":
-                selected.add(labels["resource"])
-        digest = next((each["hash"] for each in _samples(metrics, "last_config_info")), "")
-        started = _STARTED.search(metrics)
-        return cls(digest, started[1] if started else "", frozenset(framed), frozenset(selected))
+            resource = labels["resource"]
+            is_compressed = labels.get("outcome") in _COMPRESSED_OUTCOMES
+            if is_compressed:
+                seen_compressed.add(resource)
+            # A compressed value is read under any policy, since an earlier one may have written it. Every other
+            # operation that is counted shows that the present file selects the resource.
+            is_write = labels.get("operation") == "to_storage"
+            if is_write or not is_compressed:
+                selected.add(resource)
+        file_hash = next((each["hash"] for each in _samples(metrics, "last_config_info")), "")
+        started = _START_TIME.search(metrics)
+        return cls(
+            hash=file_hash,
+            process_start_time=started[1] if started else "",
+            resources_seen_compressed=frozenset(seen_compressed),
+            selected_resources=frozenset(selected),
+        )
 
 
 def _samples(metrics: str, name: str) -> Iterator[dict[str, str]]:
@@ -96,7 +103,7 @@ class ApiServerSet:
     servers: tuple[ObservedApiServer, ...] = ()
     incomplete_reason: str = ""
     pods: tuple[ApiServerPod, ...] = field(default=(), compare=False)
-    """Also those of the API servers that are down."""
+    """The Pods of the API servers, including those that are down."""
 
     @property
     def fault(self) -> str:
@@ -113,13 +120,12 @@ class ApiServerSet:
     @property
     def loaded_policy_hashes(self) -> frozenset[str]:
         """The hashes of the compression files that are loaded."""
-        return frozenset(each.loaded_policy.hash for each in self.servers if each.loaded_policy) - {
-            ""
-        }
+        policies = (each.loaded_policy for each in self.servers)
+        return frozenset(policy.hash for policy in policies if policy and policy.hash)
 
     @property
     def resources_seen_compressed(self) -> frozenset[str]:
-        """The resources of which any API server has seen frames."""
+        """The resources of which any API server has read or written compressed values."""
         return frozenset().union(
             *(
                 each.loaded_policy.resources_seen_compressed
@@ -164,44 +170,47 @@ def has_policy(server: ObservedApiServer, policy: Policy) -> bool:
     """Whether an API server follows this policy. One without a file compresses nothing."""
     if server.loaded_policy is None:
         return False
-    return server.loaded_policy.hash == policy.hash or not (
-        server.loaded_policy.hash or policy.compresses
-    )
+    if server.loaded_policy.hash == policy.hash:
+        return True
+    has_no_file = not server.loaded_policy.hash
+    return has_no_file and not policy.compresses
 
 
 def converged_condition(
     api_servers: ApiServerSet, policy: Policy, behind: Collection[str] = ()
 ) -> Condition:
-    """The condition Converged. `behind` has the addresses of API servers that compress behind a gateway."""
+    """Return the condition Converged, which says whether every API server has loaded this policy.
+
+    `behind` has the addresses of the API servers that compress and also read etcd through a gateway.
+    """
     if behind:
         message = (
             f"API server {', '.join(sorted(behind))} compresses and reads etcd through a gateway, so even "
             "updates that change nothing are written: connect it to etcd directly"
         )
         return Condition(False, BEHIND_GATEWAY, message)
-    others = [
+    without_policy = [
         s.address for s in api_servers.servers if s.loaded_policy and not has_policy(s, policy)
     ]
-    if others:
-        differ = (
-            len({each.loaded_policy.hash for each in api_servers.servers if each.loaded_policy}) > 1
-        )
+    if without_policy:
+        hashes = {each.loaded_policy.hash for each in api_servers.servers if each.loaded_policy}
+        reason = "FilesDiffer" if len(hashes) > 1 else "NotLoaded"
         message = (
-            f"the policy is not loaded by API server {', '.join(others)}: with kubeadm, run `etcdmaint "
+            f"the policy is not loaded by API server {', '.join(without_policy)}: with kubeadm, run `etcdmaint "
             "compression install` on its host"
         )
         if old := api_servers.addresses_before_1_38:
             message = f"API server {', '.join(old)} cannot compress: upgrade it to Kubernetes 1.38"
             if len(old) == len(api_servers.servers):
                 message += ", or run `etcdmaint gateway enable RESOURCE`"
-        return Condition(False, "FilesDiffer" if differ else "NotLoaded", message)
+        return Condition(False, reason, message)
     if api_servers.fault:
         return Condition(None, "ApiServerUnknown", api_servers.fault)
     return Condition(True, "Converged", "every API server has loaded the policy")
 
 
 def server_rows(api_servers: ApiServerSet, policy: Policy) -> tuple[ApiServerRow, ...]:
-    """List the API servers as the status does."""
+    """Return the API servers as rows for the status of the StorageCompressionConfiguration."""
     return tuple(
         ApiServerRow(
             address=each.address,
@@ -214,23 +223,23 @@ def server_rows(api_servers: ApiServerSet, policy: Policy) -> tuple[ApiServerRow
 
 
 class ApiServersObserver:
-    """Caches the fleet. It asks again if a server has restarted or was not ready, or after
-    `interval_seconds` seconds.
+    """Caches the API servers' answers, because each page of metrics has megabytes.
+
+    It asks again after `interval_seconds`, when an API server has restarted, and while an answer is missing.
     """
 
     def __init__(self, api: KubeApi, clock: Clock, interval_seconds: float) -> None:
         self._api = api
         self._clock = clock
-        self._every = interval_seconds
-        self._due = 0.0
+        self._interval_seconds = interval_seconds
+        self._expires_at = 0.0
         self._restart_marks = frozenset[str]()
-        # The addresses of the API servers behind a gateway.
-        # None until `converged` has probed this `api_servers`.
-        self._behind: list[str] | None = None
+        # None until `converged` has probed the present `api_servers`.
+        self._addresses_behind_gateway: list[str] | None = None
         self.api_servers = ApiServerSet()
 
     async def refresh(self, *, force: bool = False) -> ApiServerSet:
-        """Return the fleet, and ask it first if that is due. Raises KubeError.
+        """Return the API servers, and ask them first if that is due. Raises KubeError.
 
         With `force`, it always asks, and lists the API servers without the watch cache.
         """
@@ -238,54 +247,76 @@ class ApiServersObserver:
         # `read_api_servers` tries again, and reports a missing right.
         with suppress(Forbidden):
             known = await known_servers(self._api, needs_pods=False, cached=not force)
-        moment = self._clock.monotonic()
+        now = self._clock.monotonic()
         # These change when an API server restarts, and so may have loaded another file.
-        marks = known.restart_marks if known else frozenset()
-        if force or self.api_servers.fault or marks != self._restart_marks or moment >= self._due:
+        restart_marks = known.restart_marks if known else frozenset()
+        has_restarted = restart_marks != self._restart_marks
+        if force or self.api_servers.fault or has_restarted or now >= self._expires_at:
             self.api_servers = await read_api_servers(self._api, known)
-            self._behind = None
-            self._restart_marks, self._due = marks, moment + self._every
+            self._addresses_behind_gateway = None
+            self._restart_marks = restart_marks
+            self._expires_at = now + self._interval_seconds
         return self.api_servers
 
     async def converged(self, cluster: ClusterClient, prefix: str, policy: Policy) -> Condition:
         """The condition Converged, as of the last `refresh`. Raises EtcdError and KubeError."""
-        if self._behind is None:
-            # Gateways keep records in etcd. Without any, no API server can be behind one.
+        if self._addresses_behind_gateway is None:
+            # Each running gateway keeps a record in etcd. Without any, there is nothing to probe for.
             servers = (
                 self.api_servers.servers if await read_gateway_records(cluster, prefix) else ()
             )
-            self._behind = [
+            self._addresses_behind_gateway = [
                 each.address
                 for each in servers
-                if await self._is_behind(each, cluster, prefix, policy)
+                if await self._is_behind_gateway(each, cluster, prefix, policy)
             ]
-        return converged_condition(self.api_servers, policy, self._behind)
+        return converged_condition(self.api_servers, policy, self._addresses_behind_gateway)
 
-    async def _is_behind(
+    async def _is_behind_gateway(
         self, server: ObservedApiServer, cluster: ClusterClient, prefix: str, policy: Policy
     ) -> bool:
-        """Whether a gateway sees this API server read a resource that the API server compresses."""
+        """Whether this API server reads a resource that it compresses through a gateway.
+
+        To find out, it is sent probes: reads of an object that does not exist. A gateway counts each probe that
+        passes through it, so any count means that the API server is behind one.
+        """
         if server.loaded_policy is None or not server.loaded_policy.hash:
             return False
-        names = sorted(server.loaded_policy.selected_resources)[:_MORE_RESOURCES]
-        if has_policy(server, policy):
-            names += [
-                resource_display_name(*each)
-                for each, rule in policy.selected.items()
-                if rule.compresses
-            ]
+        names = _resources_to_probe(server, server.loaded_policy, policy)
         api = self._api.for_server(server.address)
-        probes = partial(count_probes, cluster, prefix)
+        probe_counter = partial(count_probes, cluster, prefix)
         try:
-            for name in dict.fromkeys(name for name in names if "*" not in name):
-                # The keys of a built-in resource that is newer than this release are not known.
+            for name in names:
+                # InvalidInput: the keys of a built-in resource that is newer than etcdmaint are not known.
                 with suppress(InvalidInput):
-                    keys = Keyspace(prefix.encode()).prefix(*group_and_plural(name))
-                    resource = await served_resource(api, *group_and_plural(name))
-                    if resource and await send_and_count_probes(
-                        api, resource, keys.decode(), probes
+                    group, plural = group_and_plural(name)
+                    key_prefix = Keyspace(prefix.encode()).prefix(group, plural)
+                    resource = await served_resource(api, group, plural)
+                    if resource is None:
+                        continue
+                    if await send_and_count_probes(
+                        api, resource, key_prefix.decode(), probe_counter
                     ):
                         return True
         finally:
             await api.close()
         return False
+
+
+def _resources_to_probe(
+    server: ObservedApiServer, loaded: LoadedPolicy, policy: Policy
+) -> list[str]:
+    """Return the names of resources that this API server is known to compress.
+
+    --etcd-servers-overrides can send single resources through a gateway, so one probe does not answer for all.
+    If the API server has the wanted policy, that names the resources. But it may have another file, and a
+    wildcard cannot be probed, so a few resources are also taken from its metrics.
+    """
+    names = sorted(loaded.selected_resources)[:_MAX_PROBED_FROM_METRICS]
+    if has_policy(server, policy):
+        names += [
+            resource_display_name(*selector)
+            for selector, rule in policy.selected.items()
+            if rule.compresses
+        ]
+    return list(dict.fromkeys(name for name in names if "*" not in name))

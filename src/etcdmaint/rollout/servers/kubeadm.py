@@ -1,24 +1,21 @@
-"""Checks that the API servers compress as they do now after the next `kubeadm upgrade`.
+"""Checks that the API servers will compress as they do now after the next `kubeadm upgrade`.
 
-kubeadm writes their manifests anew from the ConfigMap kubeadm-config. An API server without the file stores
-each object that it writes uncompressed, so etcd grows. One with a missing file or gateway does not start.
-
-A *gateway* is a proxy in front of etcd that compresses values for API servers before Kubernetes 1.38.
-
-The *file* is the compression policy, which FILE_FLAG names. VERSION_FLAG is --min-compatibility-version.
-`api_servers` is the running API servers, and `api_servers.loaded_policy_hashes` the files that they have
-loaded. `settings` is what kubeadm-config says, and `settings.fault` why that is not known.
+An API server compresses because a flag in its manifest names a policy file. An upgrade writes the manifests
+anew from the ConfigMap kubeadm-config, so flags that were set only in a manifest are lost. An API server that
+has lost the flag stores each object that it writes uncompressed, so etcd grows. One whose flag names a missing
+file does not start. So the ConfigMap is compared with the policy, and with the flags of the running Pods.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import PurePosixPath
 from typing import Final
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.policy import Policy
 from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG, VOLUME
-from etcdmaint.kube.api_servers.known_servers import server_pods
+from etcdmaint.kube.api_servers.known_servers import ApiServerPod, server_pods
 from etcdmaint.kube.api_servers.kubeadm_flags import (
     ETCD_FLAGS,
     KUBEADM_CONFIG,
@@ -29,9 +26,9 @@ from etcdmaint.kube.api_servers.kubeadm_flags import (
 from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable
 from etcdmaint.rollout.servers.fleet import ApiServerSet
 
-# From the next release on, the default minimum compatibility version allows compression.
-_NEEDS_VERSION_FLAG: Final = "v1.38."
-_STILL_SET: Final = (
+# 1.38 compresses only with --min-compatibility-version (VERSION_FLAG). From 1.39 on, the default allows it.
+_RELEASE_THAT_NEEDS_VERSION_FLAG: Final = "v1.38."
+_FILE_FLAG_STILL_SET: Final = (
     f"{KUBEADM_CONFIG} still has {FILE_FLAG}. When kubeadm writes their manifests, API servers compress again "
     "or do not start: remove it from apiServer.extraArgs"
 )
@@ -40,57 +37,89 @@ _STILL_SET: Final = (
 async def survives_upgrade(
     api: KubeApi, api_servers: ApiServerSet, policy: Policy
 ) -> Condition | None:
-    """Return the condition SurvivesUpgrade. Raises KubeError.
+    """Return the condition SurvivesUpgrade, or None if there is nothing to report. Raises KubeError.
 
-    It is None without kubeadm, while the API servers have yet to get their first file or to lose their last,
-    and when compression has ended without leaving a flag behind.
+    The condition's status is True if an upgrade keeps compression as it is, False if it does not, and None
+    (Unknown) if kubeadm-config cannot be read.
     """
-    if policy.compresses != bool(api_servers.loaded_policy_hashes):
+    any_server_has_policy_file = bool(api_servers.loaded_policy_hashes)
+    if policy.compresses != any_server_has_policy_file:
+        # Compression is just being turned on or off, so the flags are about to change anyway.
         return None
     try:
         settings = await read_kubeadm_settings(api)
-        pods = (api_servers.pods or await server_pods(api, cached=True)) if settings else ()
+        if settings is None:
+            return None  # The cluster has no kubeadm-config.
+        pods = api_servers.pods or await server_pods(api, cached=True)
     except MaybeUnreadable as error:
+        # The API server may have failed to decode a compressed value, which is reported under any policy.
         return Condition(None, "KubeadmConfigUnknown", str(error))
     except Forbidden as error:
         settings = KubeadmSettings(fault=f"kubeadm-config cannot be read: {error}")
         pods = ()
-    if settings is None or (settings.fault and not policy.compresses):
-        return None
+    if policy.compresses:
+        return _check_while_compressing(settings, api_servers, pods)
+    return _check_for_leftovers(settings, pods)
+
+
+def _check_while_compressing(
+    settings: KubeadmSettings, api_servers: ApiServerSet, pods: Iterable[ApiServerPod]
+) -> Condition:
+    """Check that kubeadm-config has all that compression needs, with the values that the Pods run with."""
     if settings.fault:
         return Condition(None, "KubeadmConfigUnknown", settings.fault)
-    if not policy.compresses and settings.flags.get(FILE_FLAG):
-        return Condition(False, "StillInKubeadmConfig", _STILL_SET)
-    if policy.compresses and (missing := _find_missing(settings, api_servers)):
+    if missing := _find_missing(settings, api_servers):
         return missing
-    # Without an entry, kubeadm connects to etcd directly, which works here.
-    flags = (*ETCD_FLAGS, FILE_FLAG, VERSION_FLAG) if policy.compresses else ETCD_FLAGS
-    if change := describe_upgrade_flag_change(settings, pods, filter(settings.flags.get, flags)):
-        return Condition(False, "FlagsDiffer", change)
-    survives = Condition(True, "InKubeadmConfig", "kubeadm-config has the compression flags")
-    return survives if policy.compresses else None
+    if difference := _find_difference(settings, pods, (*ETCD_FLAGS, FILE_FLAG, VERSION_FLAG)):
+        return difference
+    return Condition(True, "InKubeadmConfig", "kubeadm-config has the compression flags")
+
+
+def _check_for_leftovers(
+    settings: KubeadmSettings, pods: Iterable[ApiServerPod]
+) -> Condition | None:
+    """While nothing is compressed, report only flags that an upgrade is known to bring back or change."""
+    if settings.fault:
+        return None
+    if settings.flags.get(FILE_FLAG):
+        return Condition(False, "StillInKubeadmConfig", _FILE_FLAG_STILL_SET)
+    return _find_difference(settings, pods, ETCD_FLAGS)
+
+
+def _find_difference(
+    settings: KubeadmSettings, pods: Iterable[ApiServerPod], flags: Iterable[str]
+) -> Condition | None:
+    """Return a failed condition if kubeadm-config sets one of these flags to another value than a Pod has.
+
+    The flags for etcd matter because they may still name a compressing proxy that has been removed. A flag
+    that kubeadm-config does not set is not compared: kubeadm then connects to etcd directly, which works.
+    """
+    configured_flags = [flag for flag in flags if settings.flags.get(flag)]
+    change = describe_upgrade_flag_change(settings, pods, configured_flags)
+    return Condition(False, "FlagsDiffer", change) if change else None
 
 
 async def downgrade_warnings(api: KubeApi) -> list[str]:
     """Name the flags of compression that kubeadm would give to older API servers. Raises KubeError."""
     settings = await read_kubeadm_settings(api) or KubeadmSettings()
-    warnings = [_STILL_SET if settings.flags.get(FILE_FLAG) else settings.fault]
+    warnings = [_FILE_FLAG_STILL_SET if settings.flags.get(FILE_FLAG) else settings.fault]
     if "1.38" in settings.flags.get(VERSION_FLAG, ""):
         warnings.append(
             f"{KUBEADM_CONFIG} still has {VERSION_FLAG}=1.38, with which an older API server does not "
             "start: remove it from apiServer.extraArgs before a downgrade"
         )
-    return list(filter(None, warnings))
+    return [warning for warning in warnings if warning]
 
 
 def _find_missing(settings: KubeadmSettings, api_servers: ApiServerSet) -> Condition | None:
     """Return the condition that names the flags or the volume that kubeadm-config lacks, or None."""
     needed = [FILE_FLAG]
     versions = (str(server.version.get("gitVersion")) for server in api_servers.servers)
-    if any(version.startswith(_NEEDS_VERSION_FLAG) for version in versions):
+    if any(version.startswith(_RELEASE_THAT_NEEDS_VERSION_FLAG) for version in versions):
         needed.append(VERSION_FLAG)
     missing = [flag for flag in needed if not settings.flags.get(flag)]
-    # Only our own folder is checked for a volume. Any other may be one that kubeadm mounts by itself.
+    # The policy file must be mounted into the Pod. That is checked only for etcdmaint's own folder, because any
+    # other may be one that kubeadm mounts by itself.
     file = PurePosixPath(settings.flags.get(FILE_FLAG, ""))
     if file.parent.name == VOLUME and not any(map(file.is_relative_to, settings.mount_paths)):
         missing.append(f"a volume for {file.parent}")

@@ -1,15 +1,16 @@
 """Finds the running API servers that cannot read compressed values, for the operator and for `diagnose`.
 
-From Kubernetes 1.38 on, each reads such *frames* itself. An older one must read that resource through a
-*gateway*, a proxy in front of etcd. A resource's `GatewayRoutes` say which API servers do, and which read etcd
-directly: `bypassing_addresses` has the addresses of those that *bypass* the gateways. A *probe* is a read
-through an API server that shows whether a gateway sees it.
+From Kubernetes 1.38 on, an API server decompresses values itself. An older one must read them through a
+gateway, which is etcdmaint's proxy in front of etcd. If it reads etcd directly, its requests for them fail.
+
+So two things are asked: `servers_before_1_38` finds the old API servers, and `probe_routes` finds those that
+bypass the gateways. `readable_condition` reports the API servers that are in both groups.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
@@ -29,58 +30,94 @@ FRAMES_UNREADABLE: Final = "FramesUnreadable"
 async def servers_before_1_38(api: KubeApi, suspects: Collection[str] = ()) -> list[str]:
     """Return the addresses of the API servers that are older than 1.38. Raises KubeError.
 
-    With `suspects`, only those are asked, and each counts as old unless it reports a later release. The address
-    "" is that of the kubeconfig, for a cluster that publishes none.
+    By default all are asked, and one whose release stays unknown is left out. `suspects` are addresses that
+    were seen to bypass the gateways. If they are given, only they are asked, and an unknown release counts as
+    old, because only a new release makes a bypass harmless.
     """
-    old_addresses = []
-    faults = []
-    addresses = sorted(set(suspects or await api_server_addresses(api))) or [""]
-    for address in addresses:
+    if suspects:
+        answers = await _ask_releases(api, suspects)
+        return [answer.address for answer in answers if not answer.can_decompress]
+    # If the cluster publishes no address, "" stands for that of the kubeconfig.
+    answers = await _ask_releases(api, await api_server_addresses(api) or [""])
+    errors = [answer.error for answer in answers if answer.error is not None]
+    if len(errors) == len(answers):
+        raise errors[0]
+    return [answer.address for answer in answers if answer.version and not answer.can_decompress]
+
+
+class _ReleaseAnswer(NamedTuple):
+    """What an API server has said at /version. `version` is None if that has failed, or names no release."""
+
+    address: str
+    version: ApiServerStatus | None = None
+    error: KubeError | None = None
+
+    @property
+    def can_decompress(self) -> bool:
+        """Whether the API server is known to read compressed values."""
+        if self.version is None:
+            return False
+        # A release that can compress also decompresses, even while it emulates an older one. So the emulated
+        # release is left out of the question.
+        return can_compress(ApiServerStatus(version=self.version.version))
+
+
+async def _ask_releases(api: KubeApi, addresses: Collection[str]) -> list[_ReleaseAnswer]:
+    """Ask each of these API servers for its release, in the order of their addresses."""
+    answers = []
+    for address in sorted(set(addresses)):
         server = api.for_server(address)
         try:
-            version = read_version(await server.server_version())
+            answers.append(_ReleaseAnswer(address, read_version(await server.server_version())))
         except KubeError as error:
-            faults.append(error)
-            version = None
+            answers.append(_ReleaseAnswer(address, error=error))
         finally:
             await server.close()
-        # The program reads frames, whichever release it emulates.
-        is_new = version and can_compress(ApiServerStatus(version=version.version))
-        if (version or suspects) and not is_new:
-            old_addresses.append(address)
-    if len(faults) == len(addresses) and not suspects:
-        raise faults[0]
-    return old_addresses
+    return answers
 
 
 async def probe_routes(
     checker: RouteChecker, cluster: ClusterClient, names: Sequence[str]
 ) -> dict[str, GatewayRoutes]:
-    """Find out how the API servers read each of these resources. Raises EtcdError and KubeError."""
+    """Return, by resource, which API servers read it through a gateway. Raises EtcdError and KubeError.
+
+    `checker.refresh` probes: it sends a read through each API server, and sees whether a gateway counts it. It
+    leaves its results in `checker.routes`.
+    """
     if await read_gateway_records(cluster, checker.prefix):
         await checker.refresh(cluster, names, compressed=names)
         return checker.routes
-    # No gateway runs, so all resources are read directly. One probe suffices, and each would take seconds.
-    unasked: dict[str, GatewayRoutes] = {}
+    # No gateway runs, so every resource is read directly, and each probe would wait seconds for a count that
+    # never comes. So probe only until one resource gives an answer, and use that for all the remaining ones.
+    inconclusive: dict[str, GatewayRoutes] = {}
     for index, name in enumerate(names):
         await checker.refresh(cluster, [name])
         routes = checker.routes[name]
         if not routes.is_resource_served:
             continue
-        # A bypass was seen, or the API servers were asked and have not refused the probe. That answer stands
-        # for all remaining resources.
-        if routes.bypassing_addresses or (
-            routes.api_servers and not mentions_refused_probe(routes.fault)
-        ):
-            return unasked | dict.fromkeys(names[index:], routes)
-        unasked[name] = routes  # Its probe was refused, or not sent.
-    return unasked
+        if _holds_for_other_resources(routes):
+            return inconclusive | dict.fromkeys(names[index:], routes)
+        inconclusive[name] = routes
+    return inconclusive
+
+
+def _holds_for_other_resources(routes: GatewayRoutes) -> bool:
+    """Whether a probe's result is about the API servers, and not only about the resource that was probed.
+
+    The right to probe is granted by resource, so a refused probe says nothing about the next resource. Neither
+    does one that was never sent, in which case no API server is counted.
+    """
+    if routes.bypassing_addresses:
+        return True
+    was_sent = routes.api_servers > 0
+    return was_sent and not mentions_refused_probe(routes.fault)
 
 
 def route_faults_to_report(routes: Collection[GatewayRoutes]) -> list[str]:
     """Return the routes' faults, but only the bypasses of a gateway if there are any.
 
-    Another fault can advise giving kubeadm the flags of the manifests, of which one is then wrong.
+    Another fault can advise copying the flags of the API servers' manifests to kubeadm-config. During a bypass,
+    one of those manifests is wrong, so that would be bad advice.
     """
     bypasses = [each.fault for each in routes if each.is_bypassed]
     return bypasses or [each.fault for each in routes if each.fault]
@@ -89,23 +126,25 @@ def route_faults_to_report(routes: Collection[GatewayRoutes]) -> list[str]:
 def readable_condition(
     routes: Mapping[str, GatewayRoutes], old: Collection[str]
 ) -> Condition | None:
-    """Return the condition Readable for the resources with frames, or None if every API server can read them.
+    """Return the condition Readable, or None if every API server can read the compressed resources.
 
-    `old` has the addresses of the API servers before 1.38.
+    `routes` has those resources by name, and `old` the addresses of the API servers before 1.38.
     """
-    unable = {
-        name: set(each.bypassing_addresses).intersection(old) for name, each in routes.items()
-    }
-    if names := [name for name, servers in unable.items() if servers]:
-        who = format_list(sorted(set[str]().union(*unable.values())))
-        server = f"API server {who}" if who else "the API server"
-        message = f"{server} cannot read the compressed {format_list(names)}"
+    unreadable_names = []
+    failing_addresses = set[str]()
+    for name, each in routes.items():
+        if old_and_bypassing := set(each.bypassing_addresses).intersection(old):
+            unreadable_names.append(name)
+            failing_addresses |= old_and_bypassing
+    if unreadable_names:
+        addresses = format_list(sorted(failing_addresses))
+        server = f"API server {addresses}" if addresses else "the API server"
+        message = f"{server} cannot read the compressed {format_list(unreadable_names)}"
         return Condition(False, FRAMES_UNREADABLE, message)
     for name, each in routes.items():
-        # Some API server was seen neither to use a gateway nor to bypass it.
-        has_unknown_route = each.through_gateways + len(each.bypassing_addresses) < max(
-            each.api_servers, 1
-        )
+        servers_with_known_route = each.through_gateways + len(each.bypassing_addresses)
+        # At least one API server exists, even if none could be counted.
+        has_unknown_route = servers_with_known_route < max(each.api_servers, 1)
         if each.is_resource_served and has_unknown_route:
             message = f"etcd holds compressed {name}, and {each.fault}"
             return Condition(None, "ApiServerUnknown", message)

@@ -1,12 +1,11 @@
 """Checks whether each API server reads a resource through a gateway, or directly from etcd.
 
-A *gateway* is a proxy that compresses values for API servers before Kubernetes 1.38. Such an API server cannot
-read them if it *bypasses* the gateway. To find out, each API server is asked for an object that does not exist.
-Each gateway counts such *probes* in its *record*, a key in etcd.
+A gateway is etcdmaint's proxy in front of etcd, which compresses values for API servers before Kubernetes 1.38.
+Such an API server cannot read those values if it bypasses the gateway, so a resource may be compressed only
+once all are proven to use one.
 
-A resource's `GatewayRoutes` are the result. They are *proven* if they have no `fault`: every API server uses a
-gateway. `bypassing_addresses` has the addresses of those that bypass, and `unverified_reason` says what the
-answers cannot rule out.
+The proof is a probe: each API server is asked for an object that does not exist, and passes the request on
+towards etcd. A gateway that sees it counts it in its record, which is a key in etcd that we read.
 """
 
 from __future__ import annotations
@@ -35,10 +34,10 @@ from etcdmaint.storage.frames.gateway_keys import stored_resource
 
 
 class RouteChecker:
-    """Caches the `routes` of the API servers that store below `prefix`, by resource.
+    """Probes the API servers that store their keys below `prefix`, and caches the results in `routes`.
 
-    They are checked again after `interval_seconds` seconds, while one has a fault, and when an API server has
-    started: it may have other flags.
+    A resource is proven if its result has no `fault`. Probing costs several requests for each API server, so
+    proofs are kept for `interval_seconds`, or until an API server restarts, perhaps with other flags.
     """
 
     def __init__(self, api: KubeApi, clock: Clock, prefix: str, interval_seconds: float) -> None:
@@ -47,40 +46,46 @@ class RouteChecker:
         self.checked_at: datetime | None = None
         self._api = api
         self._clock = clock
-        self._every = interval_seconds
-        self._due = 0.0
+        self._interval_seconds = interval_seconds
+        self._expires_at = 0.0
         self._restart_marks = frozenset[str]()
 
     async def refresh(
         self, cluster: ClusterClient, names: Sequence[str], compressed: Collection[str] = ()
     ) -> bool:
-        """Check these resources if that is due, and return whether it was. Raises EtcdError and KubeError.
+        """Probe these resources unless all have a valid proof, and return whether `routes` was renewed.
 
-        For those that are `compressed` now, a bypass has to be seen twice: a gateway may only be late in
-        reporting what it has seen.
+        `compressed` names those that are stored compressed already. Raises EtcdError and KubeError.
         """
         now = self._clock.monotonic()
-        cached = self.checked_at is not None
-        proven = {name for name, each in self.routes.items() if not each.fault}
+        # The first call lists the API servers' Pods from etcd. Later ones use the cheaper watch cache.
+        use_watch_cache = self.checked_at is not None
+        proven_before = {name for name, each in self.routes.items() if not each.fault}
+        has_exactly_these_proofs = self.routes.keys() == proven_before == set(names)
         try:
-            known = await known_servers(self._api, needs_pods=False, cached=cached)
-            # These change when an API server restarts.
-            marks = known.restart_marks
-            fresh = cached and now < self._due and marks == self._restart_marks
-            if fresh and self.routes.keys() == proven == set(names):
+            servers = await known_servers(self._api, needs_pods=False, cached=use_watch_cache)
+            restart_marks = servers.restart_marks
+            has_restarted = restart_marks != self._restart_marks
+            has_expired = self.checked_at is None or now >= self._expires_at
+            if has_exactly_these_proofs and not has_restarted and not has_expired:
                 return False
-            routes = await self._check_all(cluster, names, compressed, known)
-            # Compression can begin on a new proof, so that must not rest on the watch cache.
-            if cached and any(not routes[name].fault for name in names if name not in proven):
-                current = await known_servers(self._api, needs_pods=False)
-                if current != known:
-                    routes = await self._check_all(cluster, names, compressed, current)
+            routes = await self._check_all(cluster, names, compressed, servers)
+            has_new_proof = any(
+                not routes[name].fault for name in names if name not in proven_before
+            )
+            if use_watch_cache and has_new_proof:
+                # Compression can begin on a new proof, and the watch cache may be out of date. So list the API
+                # servers again without it, and repeat the probes if the list differs.
+                current_servers = await known_servers(self._api, needs_pods=False)
+                if current_servers != servers:
+                    routes = await self._check_all(cluster, names, compressed, current_servers)
         except Forbidden as error:
             routes = dict.fromkeys(names, GatewayRoutes(fault=str(error)))
-            marks = frozenset()
+            restart_marks = frozenset()
         self.routes = routes
-        self._restart_marks = marks
-        self.checked_at, self._due = self._clock.now(), now + self._every
+        self._restart_marks = restart_marks
+        self.checked_at = self._clock.now()
+        self._expires_at = now + self._interval_seconds
         return True
 
     async def _check_all(
@@ -90,25 +95,34 @@ class RouteChecker:
         compressed: Collection[str],
         known: KnownApiServers,
     ) -> dict[str, GatewayRoutes]:
-        """Check each resource. A flag that kubeadm would drop at its next upgrade counts as a fault too."""
+        """Probe each resource, and check that its routes will outlast the next `kubeadm upgrade`.
+
+        A probe shows only the present, and kubeadm may write flags that lead past the gateways. Such a risk
+        becomes the `fault`, so that the resource is not proven. It also becomes the `unverified_reason`, for
+        callers that accept a bypass by an API server of 1.38, but must know what the probes cannot rule out.
+        """
         try:
             settings = await read_kubeadm_settings(self._api)
         except (MaybeUnreadable, Forbidden) as error:
-            # kubeadm-config may be a frame, and the API server may bypass.
+            # The ConfigMap kubeadm-config may itself be compressed, and so unreadable for an API server that
+            # bypasses the gateways. The probes must still be sent, because they find that API server.
             settings = KubeadmSettings(fault=str(error))
-        dropped = partial(why_upgrade_bypasses_gateways, settings, known.pods)
         routes = {}
         for name in names:
             checked = await self._check(cluster, name, known)
             if checked.is_bypassed and name in compressed:
+                # A gateway may only be late with its count, so a bypass of compressed data must be seen twice.
                 checked = await self._check(cluster, name, known)
-            # `dropped` says why kubeadm may change the flags that lead through a gateway. Those of an API
-            # server that already bypasses do not matter.
-            doubt = dropped() and dropped(checked.bypassing_addresses)
+            upgrade_risk = why_upgrade_bypasses_gateways(settings, known.pods)
+            if upgrade_risk:
+                # The risk does not count if it is only about API servers that bypass the gateways already.
+                upgrade_risk = why_upgrade_bypasses_gateways(
+                    settings, known.pods, checked.bypassing_addresses
+                )
             routes[name] = replace(
                 checked,
-                fault=checked.fault or doubt,
-                unverified_reason=checked.unverified_reason or doubt,
+                fault=checked.fault or upgrade_risk,
+                unverified_reason=checked.unverified_reason or upgrade_risk,
             )
         return routes
 
@@ -119,10 +133,10 @@ class RouteChecker:
         plural, _, group = name.partition(".")
         if unmatched := unmatched_selector_warning((group, plural)):
             return GatewayRoutes(fault=unmatched)
-        probes = partial(count_probes, cluster, self.prefix)
+        probe_counter = partial(count_probes, cluster, self.prefix)
         try:
-            prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
-            routes = await check_routes(self._api, group, plural, prefix, probes, known)
+            key_prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
+            routes = await check_routes(self._api, group, plural, key_prefix, probe_counter, known)
         except (InvalidInput, Forbidden) as error:
             return GatewayRoutes(fault=str(error))
         if routes.is_bypassed and (fault := await why_gateways_cannot_report(cluster)):

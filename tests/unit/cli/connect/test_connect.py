@@ -9,7 +9,7 @@ import yaml
 from etcdmaint import __version__
 from etcdmaint.api.defrag_policy import EtcdDefragPolicySpec
 from etcdmaint.api.schema import parse
-from etcdmaint.cli.commands.connect import POLICY
+from etcdmaint.cli.connect.objects import POLICY
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
 

@@ -95,7 +95,9 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
 )
 def test_only_protect_lets_the_operator_drop_history(etcdmaint, monkeypatch, flag, fields):
     plane = FakePlane(etcdmaint, monkeypatch)
-    monkeypatch.setattr(facts, "gather_facts", AsyncMock(return_value=facts.ConnectionFacts([])))
+    monkeypatch.setattr(
+        "etcdmaint.cli.connect.plan.gather_facts", AsyncMock(return_value=facts.ConnectionFacts([]))
+    )
     said = plane.run("connect", flag, "-ojson")
     connection, policy = json.loads(said.out)["items"]
     assert ("NOT protected" in said.err) is (not fields)
@@ -113,7 +115,9 @@ def test_nothing_is_stored_in_another_cluster_or_without_the_crd(
     plane.schema, plane.apply = AsyncMock(side_effect=NotFound("no kind")), AsyncMock()
     plane.create = AsyncMock()  # the Event of a failed Job
     monkeypatch.setattr(KubernetesOptions, "access", AsyncMock())
-    monkeypatch.setattr(facts, "gather_facts", AsyncMock(return_value=facts.ConnectionFacts([])))
+    monkeypatch.setattr(
+        "etcdmaint.cli.connect.plan.gather_facts", AsyncMock(return_value=facts.ConnectionFacts([]))
+    )
     if not is_own:
         plane.become_another_cluster()
     said = plane.run("connect", flag)

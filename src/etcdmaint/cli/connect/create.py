@@ -1,0 +1,131 @@
+"""Creates, prints or renews the objects with which the operator reaches a control plane's own etcd.
+
+`create_or_print` is `etcdmaint connect`, and `renew_certificates` is `connect --renew`. The Secrets hold a key
+to all data in etcd, so they are written only once it is proven that the API server uses this etcd.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import click
+
+from etcdmaint.chart.writes import read_live_object
+from etcdmaint.cli import console
+from etcdmaint.cli.connect import store
+from etcdmaint.cli.connect.hosts import record_hosts, survey_this_host
+from etcdmaint.cli.connect.notes import print_notes, print_protection
+from etcdmaint.cli.connect.objects import (
+    CONNECTION_KIND,
+    EVENTS_NAME,
+    NAME,
+    NAMESPACE,
+    Json,
+    objects_for,
+    policy_for,
+    with_protection,
+)
+from etcdmaint.cli.connect.plan import EtcdPlan, ask_events_etcd, plan_etcds, surveys_by_name
+from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.kube.client import Forbidden, KubeApi
+from etcdmaint.kube.targets.host_record import MemberRecordsByConnection
+
+
+async def create_or_print(
+    connection: ConnectionOptions,
+    spec_from_flags: Json,
+    *,
+    output_style: str | None,
+    policy: bool,
+    protect: bool,
+) -> None:
+    """Create the objects of the main etcd and of one for Events, or only print them in an `output_style`."""
+    async with await connection.open() as cluster:
+        basic_plans = await plan_etcds(connection, cluster, spec_from_flags)
+        plans = [
+            _with_options(plan, policy=policy, protect=protect) for plan in basic_plans.values()
+        ]
+        if output_style is None:
+            await _store_plans(connection, cluster, plans)
+            return
+    objects = [each for plan in plans for each in plan.objects]
+    console.print_document({"apiVersion": "v1", "kind": "List", "items": objects}, output_style)
+    for plan in plans:
+        if plan.defrag_policy:
+            print_protection(plan.etcd_connection)
+        print_notes(plan.etcd_connection, plan.facts, records={}, is_new=True)
+    if connection.target.access.tls is not None:
+        console.print_note(
+            "warning: this has a private key with which everything in etcd can be read and changed"
+        )
+
+
+def _with_options(plan: EtcdPlan, *, policy: bool, protect: bool) -> EtcdPlan:
+    """Return the plan with what --policy and --protect add to it."""
+    if protect:
+        plan = replace(plan, etcd_connection=with_protection(plan.etcd_connection))
+    if policy or protect:
+        plan = replace(plan, defrag_policy=policy_for(plan.etcd_connection))
+    return plan
+
+
+async def _store_plans(
+    connection: ConnectionOptions, cluster: ClusterClient, plans: list[EtcdPlan]
+) -> None:
+    """Write the plans' objects, once it is proven that this etcd is the API server's own.
+
+    A missing right is an error for the main etcd, and only a warning for the etcd for Events.
+    """
+    async with connection.kubernetes.api() as api:
+        await store.require_own_etcd(api, connection, cluster, connection.target.kubernetes_prefix)
+        for plan in plans:
+            for secret in plan.secrets:
+                await store.create_or_update(api, secret)
+        records = await record_hosts(api, surveys_by_name(plans))
+        for plan in plans:
+            try:
+                await _store_connection_and_policy(api, plan, records)
+            except Forbidden as error:
+                if plan.name == NAME:
+                    raise
+                console.print_note(f"warning: {EVENTS_NAME} is not written: {error}")
+
+
+async def _store_connection_and_policy(
+    api: KubeApi, plan: EtcdPlan, records: MemberRecordsByConnection
+) -> None:
+    """Write the EtcdConnection, print the notes about it, and write the EtcdDefragPolicy if one is planned."""
+    stored, is_new = await store.create_or_update(
+        api, plan.etcd_connection, given=plan.spec_from_flags
+    )
+    if plan.defrag_policy:
+        print_protection(stored)
+    print_notes(stored, plan.facts, records, is_new=is_new)
+    store.warn_of_other_quota(stored, plan.configured_quota_bytes)
+    if plan.defrag_policy:
+        await store.create_or_update(api, plan.defrag_policy, given=plan.spec_from_flags)
+
+
+async def renew_certificates(connection: ConnectionOptions) -> None:
+    """Copy this host's certificates to the Secrets of the existing connection, and measure the host."""
+    secrets, etcd_connection = objects_for(connection.target, endpoints=[])
+    async with connection.kubernetes.api() as api:
+        if not (existing := await read_live_object(api, etcd_connection)):
+            raise click.ClickException(
+                f"nothing to renew: there is no {CONNECTION_KIND} {NAMESPACE}/{NAME}. To create it with "
+                "the chart, delete the connect Job, and upgrade or sync the release. Without the "
+                "chart, run this command without --renew"
+            )
+        storage = (
+            existing["spec"].get("kubernetesStorage")
+            or etcd_connection["spec"]["kubernetesStorage"]
+        )
+        async with await connection.open() as cluster:
+            await store.require_own_etcd(api, connection, cluster, storage["prefix"])
+            await store.renew_secrets(api, existing, secrets)
+            surveys = {NAME: await survey_this_host(connection, cluster)}
+            if events_survey := await ask_events_etcd(connection, cluster, survey_this_host):
+                surveys[EVENTS_NAME] = events_survey
+        await record_hosts(api, surveys)
+    store.warn_of_other_quota(existing, connection.target.quota_bytes)

@@ -1,0 +1,84 @@
+"""Prints what the user should know about an EtcdConnection that `etcdmaint connect` has written or printed.
+
+Quota protection deletes history, so the user is told when it is on. Some checks of the operator need sizes that
+could not be measured, so the user is also told which fields to set by hand.
+"""
+
+from __future__ import annotations
+
+from etcdmaint.cli import console
+from etcdmaint.cli.connect.facts import ConnectionFacts
+from etcdmaint.cli.connect.objects import NAME, QUOTA_PROTECTION, Json
+from etcdmaint.kube.targets.host_record import MemberRecordsByConnection
+
+PROTECTION_IS_ON = (
+    "Quota protection is on. If history would fill etcd, the operator shortens it to as little as 75s (10s "
+    "if that does not fit). If etcd is full, it drops all history. No live data is deleted; clients that "
+    "read old revisions must list again. A runaway writer goes on only while the hosts have the memory and "
+    "the disk for it. To turn this off, {}."
+)
+_UNKNOWN_SIZES = {
+    "memorySize": "the members' memory is not known, which limits quota protection",
+    "volumeSize": "the size of etcd's volume is not known, so free disk space is not checked, and no full "
+    "etcd is rescued",
+}
+
+
+def print_protection(etcd_connection: Json) -> None:
+    """Say whether quota protection is on after --policy or --protect, and how to change that."""
+    name = etcd_connection["metadata"]["name"]
+    setting = etcd_connection["spec"].get("quotaProtection")
+    if setting is None:
+        console.print_note(
+            f"{name}: etcd is NOT protected. --policy adds only defragmentation. "
+            "--protect also turns on compaction and quota protection"
+        )
+    elif parts_off := [part for part in QUOTA_PROTECTION if not setting.get(part)]:
+        console.print_note(
+            f"{name}: the existing spec.quotaProtection stays. "
+            f"To turn all of it on, set {' and '.join(parts_off)} there to true"
+        )
+    else:
+        console.print_note(PROTECTION_IS_ON.format("remove spec.quotaProtection"))
+
+
+def print_notes(
+    etcd_connection: Json,
+    facts: ConnectionFacts,
+    records: MemberRecordsByConnection,
+    *,
+    is_new: bool,
+    by_chart: bool = False,
+) -> None:
+    """Print what the user should know about a connection: its limits, and what is missing.
+
+    `records` has the measured sizes of the members' hosts. If the Helm chart's Job has written the connection
+    (`by_chart`), a note about a missing field also names the chart value that sets it.
+    """
+    name = etcd_connection["metadata"]["name"]
+    spec = etcd_connection["spec"]
+    if is_new and spec.get("controlPlane", {}).get("enforce"):
+        console.print_note(
+            f"{name}: k3s exits when its API server does not answer for too long, so a member that may need "
+            f"more than {spec['controlPlane']['renewDeadline']} is skipped unless etcd is full: "
+            "see spec.controlPlane"
+        )
+    if "quotaBackendBytes" in facts.spec:
+        console.print_note(
+            f"{name}: the operator cannot read etcd's quota: when you change it, change "
+            "spec.quotaBackendBytes too"
+        )
+    measured = records.get(name, {}).values()
+    is_known = {"memorySize": bool(measured), "volumeSize": any(each.volume for each in measured)}
+    unknown_sizes = {
+        field: f"{sentence}: set spec.{field}"
+        for field, sentence in _UNKNOWN_SIZES.items()
+        if not is_known[field]
+    }
+    for field, sentence in (facts.unknown | unknown_sizes).items():
+        if field not in spec:
+            value = "connect.connection" if name == NAME else "connect.eventsConnection"
+            hint = f" (the chart value {value}.{field})" if by_chart else ""
+            console.print_note(f"{name}: {sentence}{hint}")
+    for sentence in facts.warnings:
+        console.print_note(f"warning: {name}: {sentence}")

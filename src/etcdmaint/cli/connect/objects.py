@@ -1,0 +1,95 @@
+"""Builds the Kubernetes objects that `etcdmaint connect` creates for a control plane's own etcd. Does no I/O.
+
+An EtcdConnection tells the operator where etcd is, and names the Secrets with its certificates. An
+EtcdDefragPolicy says when to defragment that etcd.
+"""
+
+from __future__ import annotations
+
+import base64
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from etcdmaint.api.names import (
+    COZYSTACK_GROUP,
+    COZYSTACK_VERSION,
+    ETCDMAINT_GROUP,
+    ETCDMAINT_VERSION,
+)
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.target import Target
+
+Json = dict[str, Any]
+
+CONNECTION_KIND = "EtcdConnection"
+POLICY_KIND = "EtcdDefragPolicy"
+NAMESPACE = "kube-system"
+NAME = "kube-etcd"
+EVENTS_NAME = "kube-etcd-events"
+"""The name of the objects for a separate etcd that stores only Events."""
+
+POLICY = {
+    "clusterRef": {"kind": CONNECTION_KIND, "name": NAME},
+    "schedule": {"cron": "0 3 * * *", "jitterSeconds": 3600},
+    "startingDeadlineSeconds": 3600,
+    "when": {"noSpace": True, "quotaUsageAbove": "80%"},
+    "rule": {"fragmentationAbove": "45%"},
+}
+"""examples/etcddefragpolicy.yaml has the same settings."""
+COMPACTION = {"interval": "5m"}
+"""The interval of kube-apiserver's own compactor. An election decides which of them compacts."""
+QUOTA_PROTECTION = {"earlyCompaction": True, "rescue": True}
+"""The operator compacts early if history would fill etcd, and makes a full etcd accept writes again."""
+
+
+class ConnectionObjects(NamedTuple):
+    """An EtcdConnection, and the Secrets that it names: first the CA's, and then the client's."""
+
+    secrets: list[Json]
+    etcd_connection: Json
+
+
+def objects_for(target: Target, endpoints: list[str]) -> ConnectionObjects:
+    """Build the EtcdConnection of the main etcd, and Secrets with the target's certificates."""
+    spec: Json = {"endpoints": endpoints, "kubernetesStorage": {"prefix": target.kubernetes_prefix}}
+    secrets = []
+    if (tls := target.access.tls) is not None:
+        authority = f"{NAME}-ca"
+        client = f"{NAME}-client"
+        spec["tls"] = {"caSecretRef": {"name": authority, "key": "ca.crt"}}
+        secrets.append(_secret(authority, "Opaque", {"ca.crt": tls.ca}))
+        if tls.certificate is not None and tls.key is not None:
+            pair = {"tls.crt": tls.certificate, "tls.key": tls.key}
+            spec["tls"]["clientCertSecretRef"] = {"name": client}
+            secrets.append(_secret(client, "kubernetes.io/tls", pair))
+        if tls.server_name is not None:
+            spec["tls"]["serverName"] = tls.server_name
+    return ConnectionObjects(secrets, connection_object(NAME, spec))
+
+
+def connection_object(name: str, spec: Json) -> Json:
+    """Return an EtcdConnection with this name and spec."""
+    return _object(f"{ETCDMAINT_GROUP}/{ETCDMAINT_VERSION}", CONNECTION_KIND, name, spec=spec)
+
+
+def policy_for(etcd_connection: Json) -> Json:
+    """Return the default EtcdDefragPolicy of a connection."""
+    name = etcd_connection["metadata"]["name"]
+    spec = {**POLICY, "clusterRef": {"kind": CONNECTION_KIND, "name": name}}
+    return _object(f"{COZYSTACK_GROUP}/{COZYSTACK_VERSION}", POLICY_KIND, name, spec=spec)
+
+
+def with_protection(etcd_connection: Json) -> Json:
+    """Return a copy of the connection in which compaction and quota protection are on."""
+    protection = {"compaction": COMPACTION, "quotaProtection": QUOTA_PROTECTION}
+    return {**etcd_connection, "spec": etcd_connection["spec"] | protection}
+
+
+def _secret(name: str, kind: str, data: dict[str, bytes]) -> Json:
+    encoded = {key: base64.b64encode(value).decode() for key, value in data.items()}
+    return _object("v1", "Secret", name, type=kind, data=encoded)
+
+
+def _object(version: str, kind: str, name: str, **content: Any) -> Json:
+    metadata = {"name": name, "namespace": NAMESPACE}
+    return {"apiVersion": version, "kind": kind, "metadata": metadata, **content}
