@@ -12,7 +12,7 @@ from functools import partial
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose as command
+from etcdmaint.cli.diagnosis.cluster_facts import _read_automation
 from etcdmaint.cli.options import KubernetesOptions, ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.target import Target
@@ -181,7 +181,7 @@ def test_the_cures_for_kubernetes_are_followed_and_not_advised_again(
             kubernetes=KubernetesOptions(str(plane.kubeconfig())),
             object_name=ObjectName("kube-system", "kube-etcd"),
         )
-        protected, (found,) = asyncio.run(command._read_cures(options))
+        protected, (found,) = asyncio.run(_read_automation(options))
         assert (protected, found["metadata"]["name"]) == (True, "kube-etcd")
     interval = re.search(r"--etcd-compaction-interval=(\w+)", advice)[1]
     (again := tmp_path / "again").mkdir()

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round
+from etcdmaint.cli.compaction.compacting import compact_by_election, compact_until_now
 from etcdmaint.cli.compaction.stepping import obstacle_to_compact
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -88,7 +88,7 @@ class Backed(Stage):
 async def command(stage):
     await stage.grow()
     stage.end_backup_soon()
-    await hold_round(stage.connection, 1.0)
+    await compact_by_election(stage.connection, 1.0)
     return stage.how()
 
 
@@ -214,7 +214,7 @@ def test_writes_do_not_hurry_compact_into_a_backup_that_it_waits_for(monkeypatch
         await stage.grow()
         stage.end_backup_soon()
         asyncio.get_running_loop().call_later(BACKUP_SECONDS / 2, stage.write, 0.88)
-        await hold_round(stage.connection, 1.0)
+        await compact_by_election(stage.connection, 1.0)
 
     timeless(main())
     assert (stage.beside_backup, stage.compacted) == ([], stage.goal)
@@ -331,7 +331,7 @@ def test_commits_are_repeated_only_while_they_are_quick(seconds, open_reads, com
     assert committed == [7] * commits
 
 
-def warning_of(stage, capsys, values, caller=hold_round):
+def warning_of(stage, capsys, values, caller=compact_by_election):
     """Return what a caller has said before its wait is over."""
 
     async def main():
@@ -356,7 +356,7 @@ MANY = ValueSizes.from_size_counts([(MIB, 20), (2000, 600_000)])
         ("unknown, without a page", "/metrics of member m1 cannot be read"),
     ],
 )
-@pytest.mark.parametrize("caller", [hold_round, compact_until_now])
+@pytest.mark.parametrize("caller", [compact_by_election, compact_until_now])
 def test_a_command_says_at_once_that_an_unknown_answer_makes_it_slow(
     monkeypatch, capsys, caller, answer, why
 ):

@@ -4,7 +4,11 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round, rehearse_round
+from etcdmaint.cli.compaction.compacting import (
+    compact_by_election,
+    compact_until_now,
+    rehearse_round,
+)
 from etcdmaint.cli.compaction.disk_check import DiskCheck
 from etcdmaint.cli.diagnosis import advice_checks
 from etcdmaint.defrag.run import Timing
@@ -19,7 +23,7 @@ from tests.unit.defrag.pretended import timeless
 
 async def command(stage):
     await stage.grow()
-    result = await hold_round(stage.connection, INTERVAL)
+    result = await compact_by_election(stage.connection, INTERVAL)
     stage.said.append(f"{result.exit_code:d} {result.reason}: {result.message}")
 
 

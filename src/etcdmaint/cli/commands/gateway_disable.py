@@ -1,10 +1,12 @@
 """`etcdmaint gateway disable`: stops compressing resources, and writes their values back uncompressed.
 
-A *gateway* is a proxy between an API server and etcd that compresses values. The operator copies the *policy*,
-which says what gateways compress, from the StorageCompressionConfiguration into etcd. A *frame* is a compressed
-value, and a *bare* value is uncompressed. The command can be interrupted at any time, and run again.
+A gateway is a proxy between an API server and etcd that compresses values. The API server cannot decode such a
+value by itself, so it needs its gateway as long as etcd holds one, even in an old revision. The command
+therefore stops the compression, rewrites the values, compacts the old revisions, and counts again before it
+says that the gateways may go. It can be interrupted at any time, and run again.
 
-`history` is the seconds of history that a compaction keeps. A `ScanOptions` says which keys are read.
+Gateways compress what their policy, a key in etcd, tells them to. The operator writes that key from the
+StorageCompressionConfiguration (the object, below), and reports the result in the object's status.
 """
 
 from __future__ import annotations
@@ -81,7 +83,10 @@ disable.params.append(encryption_config)
 async def _disable(
     connection: ConnectionOptions, names: list[str], scope: ScanOptions, history: float, yes: bool
 ) -> int:
-    """Check the quota, ask, change the policy, rewrite the values, and compact. Return the exit code."""
+    """Check the quota, ask, change the policy, rewrite the values, and compact. Return the exit code.
+
+    `scope` selects the keys of the named resources. A compaction keeps `history` seconds of revisions.
+    """
     from etcdmaint.cli.source.apiserver import check_etcd
 
     listed = format_list(names)
@@ -92,20 +97,24 @@ async def _disable(
             obj = await GatewayObject(api, connection.object_name).find_if_installed()
         # Raise if the API servers have taken over from the gateways, and compress by themselves.
         await refuse_after_the_move(connection.kubernetes, f"disable {' '.join(names)}")
+        # A frame is a compressed value.
         count = await count_frames(scope, etcd)
         frames = count.frames
         console.print_line(
             f"{format_count(frames, 'value')} of {listed} {'is' if frames == 1 else 'are'} compressed. "
             f"Without compression, etcd needs {format_size(count.file_growth)} more."
         )
-        if frames and (empty := format_list(name for name in names if not count.resources[name])):
-            console.print_note(f"no compressed value of {empty} was found")
+        not_compressed = format_list(name for name in names if not count.resources[name])
+        if frames and not_compressed:
+            console.print_note(f"no compressed value of {not_compressed} was found")
         await require_room(etcd.cluster, connection.target.quota_bytes, count)
     console.print_line(
         f"Afterwards, this command waits at least {format_duration(history)} until old revisions are "
         "compacted."
     )
-    rewrite = ProposedRewrite(connection, scope, BARE, history, defragments=obj is not None)
+    rewrite = ProposedRewrite(
+        connection, scope, form=BARE, history=history, defragments=obj is not None
+    )
     if not yes and not await rewrite.confirm(
         f"Stop compressing {listed}, and write the values back?"
     ):
@@ -124,15 +133,17 @@ async def _disable(
         "old revisions may still have compressed values: waiting until they are compacted"
     )
     await compact_until_now(connection, history)
-    return await _conclude(connection, names, replace(scope, resources=()))
+    return await _check_and_advise(connection, names, all_keys=replace(scope, resources=()))
 
 
 async def _stop_gateways(
     connection: ConnectionOptions, names: list[str], scope: ScanOptions
 ) -> None:
-    """Take the resources out of the object, if there is one, and out of the policy in etcd.
+    """Take the resources out of the gateways' policy in etcd.
 
-    Raises ClickException if another object would bring them back.
+    The operator would undo a direct edit of the policy. So the object is edited first, and the operator gets
+    time to follow. If the policy still has the resources then, or if there is no object, it is edited directly.
+    Raises ClickException if another object controls the gateways, because that would bring the resources back.
     """
     from etcdmaint.storage.frames.gateway_keys import read_keys, stop_compressing
 
@@ -141,60 +152,69 @@ async def _stop_gateways(
         keys = await read_keys(cluster, prefix)
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
         gateway_object = GatewayObject(api, connection.object_name, keys.policy)
-        if (own := await gateway_object.find_if_installed()) is not None:
+        own_object = await gateway_object.find_if_installed()
+        if own_object is not None:
+            edited_object = await gateway_object.deselect(names)
             await gateway_object.wait(
-                await gateway_object.deselect(names),
-                partial(_are_disabled, names),
+                edited_object,
+                done=partial(_has_operator_decided, names),
                 without_operator="delete the StorageCompressionConfiguration, and run this command again",
             )
-        # Check the policy in etcd, and not the object: etcd compares that one with each write.
+        # The policy in etcd is what counts, and not the object, because each write of a gateway is compared
+        # with that policy.
         async with await connection.open() as cluster:
             policy, _ = await gateway_policy(scope, cluster)
-            if not (
-                active := format_list(name for name in names if name in policy.compressed_or_paused)
-            ):
+            still_active = format_list(
+                name for name in names if name in policy.compressed_or_paused
+            )
+            if not still_active:
                 return
-            if other := await gateway_object.other_in_control(own):
+            if other_object := await gateway_object.other_in_control(own_object):
                 raise click.ClickException(
-                    f"the policy in etcd still compresses {active}, and {describe_other(other)}"
+                    f"the policy in etcd still compresses {still_active}, "
+                    f"and {describe_other(other_object)}"
                 )
-            chosen = set(map(keys.prefix_of, names))
-            await stop_compressing(cluster, prefix, lambda each: each in chosen)
+            key_prefixes = {keys.prefix_of(name) for name in names}
+            await stop_compressing(cluster, prefix, lambda key_prefix: key_prefix in key_prefixes)
 
 
-def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
-    """Whether the operator has acted on the change. Raises ClickException if waiting cannot help."""
-    # `verified` has every resource in the gateways' policy, also the compressed ones.
-    if status.gateways is None or set(names).isdisjoint(status.gateways.verified):
+def _has_operator_decided(names: list[str], status: StorageCompressionStatus) -> bool:
+    """Whether the operator has taken the resources out of the policy, or has declined to for lack of room.
+
+    Raises ClickException if the object is invalid, because waiting cannot help then.
+    """
+    # Gateways test the compression of every resource in their policy, so `verified` lists them all.
+    resources_in_policy = () if status.gateways is None else status.gateways.verified
+    if set(names).isdisjoint(resources_in_policy):
         return True
     condition = convergence_condition(status)
     if condition.get("reason") == "InvalidSpec":
         raise click.ClickException(
             f"correct the StorageCompressionConfiguration first: {condition['message']}"
         )
-    # This command has checked the room. The operator may lack the quota, or go by an earlier count.
+    # NoRoom means that the operator keeps compressing, because it doubts that the uncompressed values fit. It
+    # may not know the quota, or go by an earlier count. This command has just checked the room itself, so it
+    # stops waiting, and edits the policy directly.
     return condition.get("reason") == "NoRoom"
 
 
-async def _conclude(
-    connection: ConnectionOptions, names: list[str], everything: ScanOptions
+async def _check_and_advise(
+    connection: ConnectionOptions, names: list[str], all_keys: ScanOptions
 ) -> int:
     """Check that these resources have no compressed value, and print whether gateways are still needed.
 
-    It removes each resource's mark in etcd, which says that it may have compressed values. Raises
-    ClickException if one was compressed again.
+    etcd has a marker key for each resource that may have compressed values, which is removed after this check.
+    Raises ClickException if a resource was compressed again.
     """
     from etcdmaint.storage.frames.gateway_keys import read_keys, unmark
 
-    async with reading_cluster(connection, everything, serializable=False) as etcd:
-        keys = await read_keys(etcd.cluster, everything.keyspace.root.decode())
-        policy, _ = await gateway_policy(everything, etcd.cluster)
+    async with reading_cluster(connection, all_keys, serializable=False) as etcd:
+        keys = await read_keys(etcd.cluster, all_keys.keyspace.root.decode())
+        policy, _ = await gateway_policy(all_keys, etcd.cluster)
         # While gateways compress other resources, they are needed anyway. So scan only the disabled ones.
-        scope = (
-            replace(everything, resources=tuple(map(keys.prefix_of, names)))
-            if policy.compress
-            else everything
-        )
+        scope = all_keys
+        if policy.compress:
+            scope = replace(all_keys, resources=tuple(keys.prefix_of(name) for name in names))
         count = await count_frames(scope, etcd)
         for name in names:
             if count.resources[name] or name in policy.compress:
@@ -202,27 +222,34 @@ async def _conclude(
                     f"{name} was compressed again meanwhile: keep the API servers' flags"
                 )
             await unmark(etcd.cluster, keys, name)
-    why_keep = f"gateways compress {format_list(policy.compress)}" if policy.compress else ""
-    if not why_keep and count.frames:
+    why_keep = ""
+    if policy.compress:
+        why_keep = f"gateways compress {format_list(policy.compress)}"
+    elif count.frames:
         why_keep = f"{count.frames} other values are compressed"
-    # `undecrypted_values` values are encrypted. Only an API server can have compressed those.
-    # So if there are any, the messages claim only that no gateway has compressed a value.
-    checked = " by a gateway" if count.undecrypted_values else ""
-    if count.undecrypted_values:
+    _print_advice(names, why_keep, unchecked_values=count.undecrypted_values)
+    return ExitCode.DONE
+
+
+def _print_advice(names: list[str], why_keep: str, *, unchecked_values: int) -> None:
+    """Print whether API servers may read etcd directly again. They may if `why_keep` is empty."""
+    # Values that could not be decrypted were not checked. No gateway compresses an encrypted value, but an API
+    # server may have. So if there are any, the messages speak only of gateways.
+    by_whom = " by a gateway" if unchecked_values else ""
+    if unchecked_values:
         console.print_line(
-            f"{count.undecrypted_values} encrypted values were not checked. "
+            f"{unchecked_values} encrypted values were not checked. "
             f"They may be compressed if an API server ever "
             "ran with --storage-compression-config. To check them, give the API server's --encryption-config."
         )
     if why_keep:
         console.print_line(
-            f"No value of {format_list(names)} is compressed{checked}. Keep the API servers' flags: {why_keep}."
+            f"No value of {format_list(names)} is compressed{by_whom}. Keep the API servers' flags: {why_keep}."
         )
-        return ExitCode.DONE
+        return
     console.print_line(
-        f"No value in etcd is compressed{checked}. Set --etcd-servers and --etcd-servers-overrides of "
+        f"No value in etcd is compressed{by_whom}. Set --etcd-servers and --etcd-servers-overrides of "
         "each API server back to what they were, and then remove the gateways. Snapshots taken until now hold "
         "compressed values: after you restore one, run `etcdmaint storage rewrite --to bare` before an API "
         "server starts."
     )
-    return ExitCode.DONE

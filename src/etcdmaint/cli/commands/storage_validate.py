@@ -1,14 +1,11 @@
 """`etcdmaint storage validate`: checks a configuration file before an API server loads it.
 
-It shows every fault with its line, by the rules that the library loads the file with. It never repeats text of
-an encryption configuration, which contains keys.
+An API server does not start with a faulty encryption or compression configuration, so this command shows every
+fault beforehand, with its line. It never repeats text of an encryption configuration, which contains keys.
 
-`oldest` is the value of --min-compatibility-version. The *draft* is the format that the KEP, Kubernetes' design
-proposal, had before the release. `reader.draft` is a field of that format, if the file has one.
-
-A *policy* says which resources are compressed. It is a file for API servers, or a custom resource from which
-the operator publishes such a file. A `YamlField` is a node of the YAML with its line, and a *root* is that of a
-whole document. Its methods record faults in a `Problems`; a new `Problems()` as the argument discards them.
+A compression policy comes in three forms. API servers load a file in the format that Kubernetes has released.
+The design proposal (KEP) had an earlier format, the draft, which they reject. The operator's custom resource
+lists its entries as the draft does. --render converts the last two into the first.
 """
 
 from __future__ import annotations
@@ -29,11 +26,12 @@ from etcdmaint.files import read_whole
 
 if TYPE_CHECKING:
     from etcdmaint.compression.document import Problem, YamlField
+    from etcdmaint.compression.policy_file import PolicyReader
 
-_COMPRESSION = "StorageCompressionConfiguration"
-_ENCRYPTION = ("EncryptionConfiguration", "EncryptionConfig")
+_COMPRESSION_KIND = "StorageCompressionConfiguration"
+_ENCRYPTION_KINDS = ("EncryptionConfiguration", "EncryptionConfig")
 _FIRST_ONLY = "an API server reads only the first of more than one YAML document"
-_DRAFT = (
+_DRAFT_FAULT = (
     "an API server will not start with this field of the KEP's draft: Kubernetes 1.38 lists the entries in "
     "compressionResources. Convert the file with --render"
 )
@@ -78,6 +76,15 @@ class _Checked:
     loaded: bytes | None = None
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _PolicyOptions:
+    """The flags that decide how a compression policy is checked."""
+
+    stage: str | None
+    min_compatibility_version: str
+    render: bool
+
+
 @click.command("validate")
 @click.argument("file", type=click.Path(dir_okay=False))
 @click.option(
@@ -108,15 +115,18 @@ def validate(file: str, stage: str | None, oldest: str, render: bool, style: str
 
     source = sys.stdin.buffer if file == "-" else Path(file)
     data = read_whole(source, field=file, max_bytes=MAX_CONFIG_BYTES)
-    checked = _check(data, stage, oldest, render)
+    options = _PolicyOptions(stage=stage, min_compatibility_version=oldest, render=render)
+    checked = _check(data, options)
     first = checked[0]
     several = len(checked) > 1
     problems = [problem for each in checked for problem in each.problems]
     if render and not problems:
         if several:
-            raise InvalidInput(file, f"has {len(checked)} {_COMPRESSION}s, and --render takes one")
+            raise InvalidInput(
+                file, f"has {len(checked)} {_COMPRESSION_KIND}s, and --render takes one"
+            )
         if first.loaded is None:
-            raise InvalidInput(file, f"is not a {_COMPRESSION}")
+            raise InvalidInput(file, f"is not a {_COMPRESSION_KIND}")
         console.print_bytes(first.loaded)
         return ExitCode.DONE
     digest = "" if several else file_hash(first.loaded or data)
@@ -125,29 +135,32 @@ def validate(file: str, stage: str | None, oldest: str, render: bool, style: str
     return ExitCode.FAILED if problems else ExitCode.DONE
 
 
-def _check(data: bytes, stage: str | None, oldest: str, render: bool) -> list[_Checked]:
+def _check(data: bytes, options: _PolicyOptions) -> list[_Checked]:
     """Check each custom resource of a manifest, or else the whole as one file for an API server."""
     from etcdmaint.compression.document import Problem, parse_all
 
     roots = parse_all(data)
     if isinstance(roots, Problem):
         return [_Checked("", [roots])]
-    if objects := [
-        root
-        for document in roots
-        for root in _items(document)
-        if _text(root, "kind") == _COMPRESSION
-        and _text(root, "apiVersion").startswith("etcdmaint.io/")
-    ]:
-        return [_check_policy(root, stage, oldest, render) for root in objects]
-    files = [root for root in roots if _text(root, "kind") in (_COMPRESSION, *_ENCRYPTION)]
+    custom_resources = [
+        item for root in roots for item in _items(root) if _is_custom_resource(item)
+    ]
+    if custom_resources:
+        return [_check_custom_resource(each, options) for each in custom_resources]
+    files = [
+        root for root in roots if _text(root, "kind") in (_COMPRESSION_KIND, *_ENCRYPTION_KINDS)
+    ]
     if not files:
-        return [_Checked("", [Problem(0, "kind", f"must be {_COMPRESSION} or {_ENCRYPTION[0]}")])]
+        return [
+            _Checked(
+                "", [Problem(0, "kind", f"must be {_COMPRESSION_KIND} or {_ENCRYPTION_KINDS[0]}")]
+            )
+        ]
     if files[0] is not roots[0]:
         return [
             _Checked("", [Problem(files[0].line, "", f"{_FIRST_ONLY}: move this one to the top")])
         ]
-    checked = _check_file(data, _text(roots[0], "kind"), stage, oldest, render)
+    checked = _check_file(data, _text(roots[0], "kind"), options)
     ignored = [
         f"line {root.line}: {_FIRST_ONLY}, and ignores this one"
         for root in roots[1:]
@@ -162,63 +175,104 @@ def _items(root: YamlField) -> tuple[YamlField, ...]:
 
     if not _text(root, "kind").endswith("List"):
         return (root,)
-    return root.mapping(("items",), Problems())["items"].items(Problems())
+    return _field(root, "items").items(Problems())
 
 
-def _check_file(data: bytes, kind: str, stage: str | None, oldest: str, render: bool) -> _Checked:
+def _check_file(data: bytes, kind: str, options: _PolicyOptions) -> _Checked:
     """Check a file that an API server loads."""
     from etcdmaint.compression.encryption import configuration
 
-    if kind == _COMPRESSION:
-        return _check_policy(data, stage, oldest, render)
+    if kind == _COMPRESSION_KIND:
+        return _check_policy_file(data, options)
     if problems := configuration.problems(data):
         return _Checked(kind, problems)
     encryption = configuration.EncryptionConfiguration.load(data)
     return _Checked(kind, warnings=list(map(str, encryption.warnings)))
 
 
-def _check_policy(
-    source: bytes | YamlField, stage: str | None, oldest: str, render: bool
+def _check_policy_file(data: bytes, options: _PolicyOptions) -> _Checked:
+    """Check a compression policy that is a file, in the released format or in the draft's."""
+    from etcdmaint.api.vocabulary import CompressionStage
+    from etcdmaint.compression.policy_file import PolicyReader
+
+    stage = CompressionStage(options.stage or "alpha")
+    reader = PolicyReader(stage, options.min_compatibility_version)
+    reader.read(data)
+    draft_only_field = reader.draft
+    if not draft_only_field:
+        return _policy_result(reader, options, released_file=data)
+    if not options.render:
+        reader.problems.add(draft_only_field, _DRAFT_FAULT)
+    return _policy_result(reader, options)
+
+
+def _check_custom_resource(root: YamlField, options: _PolicyOptions) -> _Checked:
+    """Check the compression policy in the spec of a custom resource."""
+    from etcdmaint.api.vocabulary import CompressionStage
+    from etcdmaint.compression.document import Problem
+    from etcdmaint.compression.policy_file import RELEASED_FIELD, PolicyReader
+
+    spec = _field(root, "spec")
+    stage = options.stage or _text(spec, "stage") or "alpha"
+    if stage not in set(CompressionStage):
+        problem = Problem(_field(spec, "stage").line, "spec.stage", "must be alpha or beta")
+        return _Checked(_COMPRESSION_KIND, [problem])
+    reader = PolicyReader(CompressionStage(stage), options.min_compatibility_version)
+    reader.entries(_field(spec, "resources"))
+    misplaced_entries = _field(spec, RELEASED_FIELD)
+    if not misplaced_entries.is_absent:
+        reader.problems.add(
+            misplaced_entries, "a custom resource lists its entries in spec.resources"
+        )
+    return _policy_result(reader, options)
+
+
+def _policy_result(
+    reader: PolicyReader, options: _PolicyOptions, *, released_file: bytes | None = None
 ) -> _Checked:
-    """Check the bytes of a policy file, or the root of a custom resource."""
-    from etcdmaint.api.vocabulary import CompressionStage as Stage
+    """Return the result from the entries and faults that `reader` has collected while it read a policy.
+
+    API servers load a `released_file` as it is. Without one, their file is rendered from the entries.
+    """
     from etcdmaint.compression import policy_file
-    from etcdmaint.compression.document import Problem, Problems
+    from etcdmaint.compression.document import Problem
     from etcdmaint.compression.policy import UNRELEASED_SETTING_FAULT, Policy
 
-    if isinstance(source, bytes):
-        reader = policy_file.PolicyReader(Stage(stage or "alpha"), oldest)
-        reader.read(source)
-        if reader.draft and not render:
-            reader.problems.add(reader.draft, _DRAFT)
-    else:
-        names = ("resources", "stage", policy_file.RELEASED_FIELD)
-        spec = source.mapping(("spec",), Problems())["spec"].mapping(names, Problems())
-        stage = stage or spec["stage"].text(Problems()) or "alpha"
-        if stage not in set(Stage):
-            return _Checked(
-                _COMPRESSION, [Problem(spec["stage"].line, "spec.stage", "must be alpha or beta")]
-            )
-        reader = policy_file.PolicyReader(Stage(stage), oldest)
-        reader.entries(spec["resources"])
-        if not (misplaced := spec[policy_file.RELEASED_FIELD]).is_absent:
-            reader.problems.add(misplaced, "a custom resource lists its entries in spec.resources")
+    # The released format cannot express some settings of the draft. They are only warned of, unless the user
+    # asks for a file in that format.
     unreleased = [
         Problem(field.line, field.path, UNRELEASED_SETTING_FAULT)
         for field in reader.unreleased_settings
     ]
-    # A field that Kubernetes has not released is a problem for --render, and otherwise a warning.
-    if problems := sorted([*reader.problems.all(), *(unreleased if render else ())]):
-        return _Checked(_COMPRESSION, problems)
+    problems = list(reader.problems.all())
+    if options.render:
+        problems += unreleased
+    if problems:
+        return _Checked(_COMPRESSION_KIND, sorted(problems))
     warnings = [*Policy(selected=reader.selected).warnings, *map(str, unreleased)]
-    # API servers load a file in the released format as it is. For a draft or a custom resource, a file is
-    # rendered from the entries that were read (`reader.parsed_entries`).
-    if isinstance(source, bytes) and not reader.draft:
-        return _Checked(_COMPRESSION, (), warnings, source)
-    return _Checked(_COMPRESSION, (), warnings, policy_file.render(reader.parsed_entries))
+    loaded = policy_file.render(reader.parsed_entries) if released_file is None else released_file
+    return _Checked(_COMPRESSION_KIND, warnings=warnings, loaded=loaded)
 
 
-def _text(root: YamlField, name: str) -> str:
+def _is_custom_resource(root: YamlField) -> bool:
+    """Whether this is the operator's custom resource, which has the same kind as the API servers' file."""
+    return _text(root, "kind") == _COMPRESSION_KIND and _text(root, "apiVersion").startswith(
+        "etcdmaint.io/"
+    )
+
+
+def _field(parent: YamlField, name: str) -> YamlField:
+    """Return a field of a YAML mapping, with its line. If there is none, the result `is_absent`."""
     from etcdmaint.compression.document import Problems
 
-    return root.mapping((name,), Problems())[name].text(Problems())
+    # `mapping` would report all other fields as unknown, but this is only a look-up.
+    ignored_problems = Problems()
+    return parent.mapping((name,), ignored_problems)[name]
+
+
+def _text(parent: YamlField, name: str) -> str:
+    """Return the text of a field, or "" if it has none."""
+    from etcdmaint.compression.document import Problems
+
+    ignored_problems = Problems()
+    return _field(parent, name).text(ignored_problems)

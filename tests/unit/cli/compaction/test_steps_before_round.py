@@ -6,7 +6,11 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.compaction.compacting import compact_until_now, hold_round, rehearse_round
+from etcdmaint.cli.compaction.compacting import (
+    compact_by_election,
+    compact_until_now,
+    rehearse_round,
+)
 from etcdmaint.cli.compaction.meter import CompactionMeter
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, PermissionDenied, RPCTimeout
@@ -30,7 +34,7 @@ def said(capsys):
 def compact(stage):
     async def main():
         await stage.grow()
-        return await hold_round(stage.connection, INTERVAL)
+        return await compact_by_election(stage.connection, INTERVAL)
 
     return timeless(main())
 
@@ -59,7 +63,7 @@ def test_where_the_whole_fits_nothing_but_the_round_is_sent_before_it(monkeypatc
     assert "probe" not in stage.world.awaited[: stage.world.awaited.index("election")]
 
 
-@pytest.mark.parametrize("command", [hold_round, rehearse_round])
+@pytest.mark.parametrize("command", [compact_by_election, rehearse_round])
 @pytest.mark.parametrize("state", ["NOSPACE", "room"])
 def test_on_a_full_etcd_it_names_the_rescue_first(monkeypatch, said, command, state):
     stage = Stage(monkeypatch, STATES[state])

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.cli.commands.diagnose import _unknown_sizes
+from etcdmaint.cli.diagnosis.cluster_facts import _unknown_sizes
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.host import Host, HostCapacity

@@ -173,7 +173,9 @@ class Counted:
         monkeypatch.setattr(storage_prefix, "keyspace_of_source", lambda expected, *_: expected)
         monkeypatch.setattr(scanning, "reading_cluster", self._reading)
         monkeypatch.setattr(RequestPipeline, "measured", self._link)
-        monkeypatch.setattr("etcdmaint.cli.commands.rescue._many_leases", self._many_leases)
+        monkeypatch.setattr(
+            "etcdmaint.cli.commands.rescue.advice_on_many_leases", self._many_leases
+        )
 
     async def _link(self, _member: object) -> RequestPipeline:
         return RequestPipeline(self.etcd.round_trip)

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.api.connection import EtcdConnectionStatus
-from etcdmaint.cli.commands.diagnose import _with_flags
+from etcdmaint.cli.diagnosis.advised_flags import with_advised_flags
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.cli.options import KubernetesOptions, ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
@@ -76,7 +76,7 @@ def test_without_an_etcd_a_deletion_goes_to_the_cluster_that_was_scanned():
 
 
 def joined(connection, prefix=b"/registry"):
-    return _with_flags(QUIET, connection, SimpleNamespace(keyspace=Keyspace(prefix)))
+    return with_advised_flags(QUIET, connection, SimpleNamespace(keyspace=Keyspace(prefix)))
 
 
 def test_commands_get_the_installers_kubeconfig_that_was_compared_with_etcd(monkeypatch):
