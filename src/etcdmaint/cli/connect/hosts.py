@@ -1,7 +1,10 @@
-"""Adds the measurement of this host to the record of all hosts, for `connect` and `connect --renew`.
+"""Stores how much memory and disk space this host has for its etcd member, for `connect` and `connect --renew`.
 
-`kube/targets/host_record.py` describes the record. Nothing here raises: if measuring or writing fails, the
-earlier record stays in force.
+The operator needs these sizes, but cannot measure a host from its own Pod. So the Helm chart's Jobs run
+`connect` on the control-plane hosts, and each merges its measurement into one JSON annotation of the Secret
+with etcd's CA. The annotation has one `MemberRecord` for each EtcdConnection and member ID.
+
+If measuring or writing fails, only a warning is printed, and the earlier records stay in force.
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import EtcdError, KubeError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import format_id
-from etcdmaint.kube.client import KubeApi, NotFound
+from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS, ObjectRef
 from etcdmaint.kube.targets.host_record import (
     ANNOTATION,
@@ -33,8 +36,12 @@ from etcdmaint.kube.targets.host_record import (
 from etcdmaint.quantities import format_size
 
 SWITCH = "ETCDMAINT_MEASURE"
-"""The chart sets this variable to `off`. An older image ignores a variable, but would refuse a flag."""
-_LEAST_BURST = 64 << 20
+"""The chart sets this variable to `off` if the user has turned measuring off.
+
+It is not a flag because an older image ignores an unknown variable, but would refuse an unknown flag.
+"""
+# What counts as a burst of writes; see `_is_shrunk_by_burst`.
+_MIN_BURST_HEAP_BYTES = 64 << 20
 _LONGEST_BURST = timedelta(days=1)
 # Beside a fast writer, kube-apiserver grows by up to 2.5 times as much as etcd does.
 _TAKEN_PER_HEAP_BYTE = 3
@@ -42,19 +49,21 @@ _TAKEN_PER_HEAP_BYTE = 3
 
 @dataclass(frozen=True, slots=True)
 class HostSurvey:
-    """The IDs of the members of one etcd, and the measurement of the one on this host."""
+    """What this run has found out about one etcd, and is about to store."""
 
     member_ids: frozenset[str]
+    """All current members. The records of any others are dropped."""
     measurement: HostMeasurement | None = None
+    """The sizes of the member on this host, if it was measured."""
 
 
 async def survey_this_host(connection: ConnectionOptions, cluster: ClusterClient) -> HostSurvey:
     """List the members, and measure this host unless that is turned off."""
     member_ids = frozenset(format_id(member.id) for member in cluster.members)
+    if _is_measuring_off():
+        return HostSurvey(member_ids)
     try:
-        return HostSurvey(
-            member_ids, None if _is_off() else await measure_this_host(connection, cluster)
-        )
+        return HostSurvey(member_ids, await measure_this_host(connection, cluster))
     except (EtcdError, OSError, ValueError) as error:
         console.print_note(f"warning: this host is not measured: {error}")
         return HostSurvey(member_ids)
@@ -64,55 +73,73 @@ async def record_hosts(
     api: KubeApi, surveys: Mapping[str, HostSurvey]
 ) -> MemberRecordsByConnection:
     """Store the surveys, which are given by their connection's name. Return the records that are in force."""
-    records: MemberRecordsByConnection = {}
+    # What the Secret was last known to hold. It is returned also if the write fails.
+    stored: MemberRecordsByConnection = {}
 
-    async def attempt() -> None:
-        nonlocal records
+    async def read_and_update() -> MemberRecordsByConnection:
+        nonlocal stored
         secret = await api.get(SECRETS, NAMESPACE, SECRET)
-        before = annotation_of(secret)
-        records = parse_record(before)
-        updated = {name: _updated(records.get(name, {}), each) for name, each in surveys.items()}
-        after = {} if _is_off() else records | updated
-        if (text := format_record(after)) != before:
-            metadata = secret["metadata"]
-            # With the resourceVersion, the Pods of several hosts cannot undo each other's writes.
-            change = {
-                "annotations": {ANNOTATION: text},
-                "resourceVersion": metadata["resourceVersion"],
-            }
-            ref = ObjectRef(SECRETS, NAMESPACE, SECRET, metadata["uid"])
-            await api.merge(ref, {"metadata": change})
-        records = after
+        stored = parse_record(annotation_of(secret))
+        merged = _merge_surveys(stored, surveys)
+        await _write_if_changed(api, secret, merged)
+        return merged
 
     try:
-        await retry_on_conflict(attempt)
+        stored = await retry_on_conflict(read_and_update)
     except NotFound:
         # An etcd without TLS has no Secret.
         return {}
     except KubeError as error:
         console.print_note(f"warning: the sizes of this host are not recorded: {error}")
-        return records
-    for name, each in surveys.items():
-        if measured := each.measurement:
-            _print_sizes(name, measured, records[name][format_id(measured.member.id)])
-    return records
+        return stored
+    for name, survey in surveys.items():
+        if measured := survey.measurement:
+            _print_sizes(name, measured, stored[name][format_id(measured.member.id)])
+    return stored
 
 
-def _is_off() -> bool:
+def _is_measuring_off() -> bool:
     return os.environ.get(SWITCH) == "off"
 
 
-def _updated(members: Mapping[str, MemberRecord], found: HostSurvey) -> dict[str, MemberRecord]:
+async def _write_if_changed(api: KubeApi, secret: Json, records: MemberRecordsByConnection) -> None:
+    annotation = format_record(records)
+    if annotation == annotation_of(secret):
+        return
+    metadata = secret["metadata"]
+    # With the resourceVersion, the Pods of several hosts cannot undo each other's writes.
+    change = {
+        "annotations": {ANNOTATION: annotation},
+        "resourceVersion": metadata["resourceVersion"],
+    }
+    await api.merge(ObjectRef(SECRETS, NAMESPACE, SECRET, metadata["uid"]), {"metadata": change})
+
+
+def _merge_surveys(
+    stored: MemberRecordsByConnection, surveys: Mapping[str, HostSurvey]
+) -> MemberRecordsByConnection:
+    """Return the records that the Secret should hold after these surveys."""
+    if _is_measuring_off():
+        # Nothing will renew the records, so all are discarded. The user states the sizes instead.
+        return {}
+    return stored | {
+        name: _merge_survey(stored.get(name, {}), survey) for name, survey in surveys.items()
+    }
+
+
+def _merge_survey(
+    stored: Mapping[str, MemberRecord], survey: HostSurvey
+) -> dict[str, MemberRecord]:
     """Return the records of one etcd with this host's, and without those of members that are gone."""
-    kept = {key: record for key, record in members.items() if key in found.member_ids}
-    if measured := found.measurement:
+    records = {key: record for key, record in stored.items() if key in survey.member_ids}
+    if measured := survey.measurement:
         key = format_id(measured.member.id)
-        kept[key] = _in_force(kept[key], measured) if key in kept else measured.record
-    return kept
+        records[key] = _choose_record(records[key], measured) if key in records else measured.record
+    return records
 
 
-def _in_force(old: MemberRecord, measured: HostMeasurement) -> MemberRecord:
-    """Choose between a member's earlier record and its new one."""
+def _choose_record(old: MemberRecord, measured: HostMeasurement) -> MemberRecord:
+    """Return a member's new record, unless a burst of writes has distorted it."""
     new = measured.record
     # A volume that was not measured this time stays, unless the member's data has moved.
     if not new.volume and old.volume and old.volume.data_dir == measured.data_dir:
@@ -121,21 +148,29 @@ def _in_force(old: MemberRecord, measured: HostMeasurement) -> MemberRecord:
 
 
 def _is_shrunk_by_burst(old: MemberRecord, new: MemberRecord) -> bool:
-    """Whether a size is smaller only because a burst of writes takes some of it now.
+    """Return whether the new sizes are smaller only because clients are writing a lot right now.
 
-    The write-ahead log and the API server then take room that neither measurement sees as the member's. The
-    growth of the member's heap shows a burst, and bounds what it explains. What lasts a day is no burst.
+    A record says how much memory and disk space the member can have: what is free, plus what it uses itself.
+    During a burst of writes, kube-apiserver takes more memory and the write-ahead log more disk. Neither is
+    counted as the member's, so the host seems to have shrunk until the burst is over.
+
+    A burst shows in the growth of etcd's Go heap, which also bounds the loss that the burst explains. If the
+    heap has grown by 100 MiB, a loss of up to 300 MiB is ignored, and a larger one is real. So is a loss that
+    is seen more than a day after the old record.
     """
-    growth = new.heap - old.heap if new.heap and old.heap else 0
-    folders = {each.volume and each.volume.data_dir for each in (old, new)}
-    if growth < _LEAST_BURST or new.at - old.at > _LONGEST_BURST or len(folders) > 1:
+    heap_growth_bytes = new.heap - old.heap if new.heap and old.heap else 0
+    is_burst = heap_growth_bytes >= _MIN_BURST_HEAP_BYTES and new.at - old.at <= _LONGEST_BURST
+    old_data_dir = old.volume.data_dir if old.volume else None
+    new_data_dir = new.volume.data_dir if new.volume else None
+    if not is_burst or old_data_dir != new_data_dir:
         return False
-    losses = [
+    lost_bytes = max(
         old.memory - new.memory,
+        # The memory that etcd shares with an API server on the same host, if there is one.
         (old.memory_with_api_server or 0) - (new.memory_with_api_server or 0),
         old.volume.bytes - new.volume.bytes if old.volume and new.volume else 0,
-    ]
-    return 0 < max(losses) <= _TAKEN_PER_HEAP_BYTE * growth
+    )
+    return 0 < lost_bytes <= _TAKEN_PER_HEAP_BYTE * heap_growth_bytes
 
 
 def _print_sizes(name: str, measured: HostMeasurement, record: MemberRecord) -> None:

@@ -1,7 +1,11 @@
-"""Measures the memory and the data volume that this host has for its etcd member, for `connect`.
+"""Measures how much memory and disk space this host has for its etcd member, for `etcdmaint connect`.
 
-A size is what the member can have: what is available, and what the member takes already. A wrong size is worse
-than none, so a volume counts only if it is known to be that of the member's data directory.
+The operator needs both sizes, but cannot see the host from its own Pod. Each is what the member can have in
+all: what is free now, plus what the member uses already. This code runs either directly on the host, or in a
+Job of the Helm chart, which sees only the few paths that are mounted into it.
+
+A wrong size is worse than none. So nothing is measured unless exactly one member is known to run here, and a
+volume counts only if it is known to hold that member's data directory.
 """
 
 from __future__ import annotations
@@ -19,7 +23,6 @@ from etcdmaint.etcd.local.process_memory import available_memory, total_memory
 from etcdmaint.etcd.raft_log import OPEN_SEGMENTS, WAL_SEGMENT_BYTES
 from etcdmaint.etcd.types import Member, MemberStatus
 from etcdmaint.host.addresses import is_on_this_host
-from etcdmaint.host.clusters import HostCluster
 from etcdmaint.host.member_setup import MemberSetup
 from etcdmaint.host.profiles import INSTALLERS
 from etcdmaint.host.volume import Volume, reported_volume, volume_of_data, volume_of_file
@@ -27,15 +30,15 @@ from etcdmaint.kube.targets.host_record import MemberRecord, VolumeRecord
 
 PROC = Path("/proc")
 # The kubelet's default of the eviction threshold memory.available.
-_EVICTION_MEMORY = 100 << 20
-# Kubespray's default of etcd_memory_limit, which applies to a Docker container on a host below that size.
-_KUBESPRAY_LIMIT = 512 << 20
-_KUBESPRAY_SMALL_HOST = 4096 << 20
+_EVICTION_MEMORY_BYTES = 100 << 20
+# Kubespray's default of etcd_memory_limit, which applies to etcd's Docker container on a small host.
+_KUBESPRAY_LIMIT_BYTES = 512 << 20
+_KUBESPRAY_SMALL_HOST_BYTES = 4096 << 20
 
 
 @dataclass(frozen=True, slots=True)
 class HostMeasurement:
-    """The room of this host's member. `data_dir` is its folder, also if that could not be measured."""
+    """The sizes of this host's member. `data_dir` is set even if its volume could not be measured."""
 
     member: Member
     record: MemberRecord
@@ -46,38 +49,47 @@ async def measure_this_host(
     connection: ConnectionOptions, cluster: ClusterClient
 ) -> HostMeasurement | None:
     """Measure this host; None if no member of the cluster is known to run on it. Raises EtcdError, OSError."""
-    place = connection.host_profile
-    configured = place.cluster_at(connection.target.seeds) if place else None
-    if not (place and configured and (setup := configured.setup)):
+    # The installer's files on this host, such as kubeadm's manifests, say how the member is run.
+    host_profile = connection.host_profile
+    configured_etcd = host_profile.cluster_at(connection.target.seeds) if host_profile else None
+    if host_profile is None or configured_etcd is None or configured_etcd.setup is None:
         return None
+    setup = configured_etcd.setup
     if (member := _own_member(connection, cluster, setup)) is None:
         return None
     status = await cluster.client(member.id).status(timeout=connection.command_timeout)
     metrics = await cluster.metrics(member.id, connection.command_timeout)
-    heap = (metrics and metrics.heap_goal_bytes) or None
-    if (unused := available_memory(PROC)) is None:
+
+    if (free_memory := available_memory(PROC)) is None:
         return None
-    # Go's goal for the heap is twice what is in use, so the member has at least half of it already.
-    available = max(1, unused + (heap or 0) // 2 - _EVICTION_MEMORY)
-    limits = (available, *_memory_limits(connection, setup, status))
+    heap_goal = metrics.heap_goal_bytes if metrics else None
+    # Go's goal for the heap is twice what is in use, so the member has at least half of the goal already.
+    used_by_member = (heap_goal or 0) // 2
+    usable_memory = max(1, free_memory + used_by_member - _EVICTION_MEMORY_BYTES)
+    memory_limits = [limit for limit in _memory_limits(connection, setup, status) if limit]
+
     now = datetime.now(UTC).replace(microsecond=0)
-    volume = None
-    if found := _volume(configured, setup):
-        volume = VolumeRecord(
-            bytes=found.free + status.db_size + OPEN_SEGMENTS * WAL_SEGMENT_BYTES,
+    volume_record = None
+    if volume := _data_volume(setup, visible_data_dir=configured_etcd.data_dir):
+        # The member's own files: its database, and the segments that its write-ahead log allocates in advance.
+        member_file_bytes = status.db_size + OPEN_SEGMENTS * WAL_SEGMENT_BYTES
+        installer = INSTALLERS[host_profile.profile]
+        volume_record = VolumeRecord(
+            bytes=volume.free + member_file_bytes,
             at=now,
             data_dir=str(setup.data_dir),
-            kept_free=_kept_by_kubelet(found, INSTALLERS[place.profile].eviction_thresholds),
+            kept_free=_kept_by_kubelet(volume, installer.eviction_thresholds),
         )
     record = MemberRecord(
         at=now,
-        memory=min(filter(None, limits)),
-        memory_with_api_server=available if setup.beside_api_server else None,
-        heap=heap,
+        memory=min([usable_memory, *memory_limits]),
+        # etcd's own limits do not bind an API server, so the two together can use all of the host's memory.
+        memory_with_api_server=usable_memory if setup.beside_api_server else None,
+        heap=heap_goal or None,
         snapshot_count=setup.snapshot_count,
-        volume=volume,
+        volume=volume_record,
     )
-    return HostMeasurement(member, record, str(setup.data_dir) if setup.data_dir else None)
+    return HostMeasurement(member, record, data_dir=str(setup.data_dir) if setup.data_dir else None)
 
 
 def _own_member(
@@ -85,29 +97,34 @@ def _own_member(
 ) -> Member | None:
     """Return the one member that has an address of this host, and that the configuration describes."""
     address_map = connection.target.access.address_map
-    own = []
+    candidates = []
     for member in cluster.members:
-        client_urls = advertised_endpoints(member)[0]
+        client_urls, _ = advertised_endpoints(member)
         if setup.advertised and set(setup.advertised).isdisjoint(client_urls):
             continue
         # Members can advertise a shared address to clients, but not to their peers.
         endpoints = [Endpoint(host) for host in hosts_of(member.peer_urls)] or client_urls
         if any(is_on_this_host(each, address_map, PROC) for each in endpoints):
-            own.append(member)
-    return own[0] if len(own) == 1 else None
+            candidates.append(member)
+    return candidates[0] if len(candidates) == 1 else None
 
 
 def _memory_limits(
     connection: ConnectionOptions, setup: MemberSetup, status: MemberStatus
 ) -> list[int | None]:
-    """Return the limits that may apply to the member's memory."""
+    """Return the limits, in bytes, that may apply to the member's memory. One that is not set is None."""
     # Only a command on the host itself sees the member's process, and with that its real limits.
     measure_process = connection.target.measure_host
-    if measure_process and (host := measure_process(status)) and host.memory:
-        return [setup.memory_limit, host.memory.bytes]
-    is_small = (total_memory(PROC) or 0) < _KUBESPRAY_SMALL_HOST
-    is_limited = setup.has_env_file and is_small and _runs_docker()
-    return [setup.memory_limit, _KUBESPRAY_LIMIT if is_limited else None]
+    process = measure_process(status) if measure_process else None
+    if process and process.memory:
+        return [setup.memory_limit, process.memory.bytes]
+    # A Job cannot see the limit of a Docker container, so it assumes Kubespray's default where that applies.
+    # Kubespray is the installer that configures etcd by a file of environment variables.
+    is_kubespray = setup.has_env_file
+    is_small_host = (total_memory(PROC) or 0) < _KUBESPRAY_SMALL_HOST_BYTES
+    if is_kubespray and is_small_host and _runs_docker():
+        return [setup.memory_limit, _KUBESPRAY_LIMIT_BYTES]
+    return [setup.memory_limit]
 
 
 def _runs_docker() -> bool:
@@ -115,27 +132,35 @@ def _runs_docker() -> bool:
     return b"/docker.sock" in (PROC / "net/unix").read_bytes()
 
 
-def _volume(configured: HostCluster, setup: MemberSetup) -> Volume | None:
-    """Return the file system of the data directory, by the first of the ways that this process has."""
+def _data_volume(setup: MemberSetup, *, visible_data_dir: Path | None) -> Volume | None:
+    """Return the file system that holds the member's data, or None if this process cannot see it.
+
+    `setup.data_dir` is the data directory as the host names it. `visible_data_dir` is where this process
+    would find that directory, which differs if the host's files are mounted below another root.
+    """
     if setup.data_dir is None:
         return None
+    # In a Job, only an init container mounts the data directory. It leaves its result in a file.
     if reported := reported_volume(setup.data_dir):
         return reported
-    with suppress(OSError):
-        if configured.data_dir:
-            return volume_of_data(configured.data_dir)
-    # The Jobs of k3s and RKE2 mount one file of the data directory.
-    with suppress(OSError):
-        if setup.config_in_data_dir:
+    # On the host itself, the directory can be examined directly.
+    if visible_data_dir:
+        with suppress(OSError):
+            return volume_of_data(visible_data_dir)
+    # The Jobs for k3s and RKE2 mount etcd's configuration file, which lies in the data directory.
+    if setup.config_in_data_dir:
+        with suppress(OSError):
             return volume_of_file(setup.config_in_data_dir)
     return None
 
 
 def _kept_by_kubelet(volume: Volume, thresholds: tuple[float, ...]) -> int:
-    """Return the free bytes below which the kubelet evicts Pods.
+    """Return the free bytes below which the kubelet evicts Pods, or 0 if it does not watch this volume.
 
-    A threshold that is crossed already does not count: the kubelet then has a lower one, as that of kind has,
-    or it would not have started the Job's Pod.
+    `thresholds` are the installer's defaults, as shares of the volume. One that is crossed already cannot be
+    in force, because the kubelet would not have started the Job's Pod. It then has a lower one, as in kind.
     """
-    sizes = (int(share * volume.total) for share in thresholds if volume.is_kubelets)
+    if not volume.is_kubelets:
+        return 0
+    sizes = (int(share * volume.total) for share in thresholds)
     return max((size for size in sizes if size <= volume.free), default=0)

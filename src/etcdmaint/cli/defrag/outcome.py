@@ -1,10 +1,11 @@
-"""Shows how a defragmentation run has ended: its members, what to do next, and the exit code.
+"""Shows how `etcdmaint defrag` has ended: a table of the members, what to do next, and the exit code.
 
-It also says what helps if a member's certificate does not name its address.
+A run visits the members one by one, and defragments those that are above the thresholds of its `DefragRule`.
+Its result has an `ending`, one of a few kinds that decide the exit code, and a `reason`, such as "NoQuorum",
+which names the exact cause as in a Kubernetes condition.
 
-A *run* is one pass over the members, and its *rule* has the thresholds above which a member is defragmented. Of
-its endings, DEFERRED means that the cluster was not ready, HELD that another client has the lock or is
-defragmenting, UNSAFE that this release of etcd may lose data, and ALARM_LEFT that NOSPACE is still armed.
+`DefragResult` prints what was done to standard output. `print_run_advice` then says on standard error what
+went wrong and what helps, so that whoever was paged does not have to look up the reason.
 """
 
 from __future__ import annotations
@@ -56,19 +57,19 @@ def adapt_certificate_advice(message: str, step: str) -> tuple[str, str]:
 CODES = {
     RunOutcome.DONE: ExitCode.DONE,
     RunOutcome.FAILED: ExitCode.FAILED,
-    RunOutcome.DEFERRED: ExitCode.NOT_NOW,
-    RunOutcome.UNSAFE: ExitCode.FAILED,
-    RunOutcome.HELD: ExitCode.NOT_NOW,
-    RunOutcome.ALARM_LEFT: ExitCode.ALARM_LEFT,
+    RunOutcome.DEFERRED: ExitCode.NOT_NOW,  # The cluster was not ready.
+    RunOutcome.UNSAFE: ExitCode.FAILED,  # This release of etcd may lose data.
+    RunOutcome.HELD: ExitCode.NOT_NOW,  # Another client has the lock, or is defragmenting.
+    RunOutcome.ALARM_LEFT: ExitCode.ALARM_LEFT,  # NOSPACE is still armed.
     RunOutcome.STOPPED: ExitCode.INTERRUPTED,
 }
 REASONS = {RunOutcome.ALARM_LEFT: "AlarmArmed", RunOutcome.STOPPED: "Stopped"}
-"""Reasons that the record of the run does not have."""
+"""The reasons to print for these endings, for which the run itself records none."""
 
 UNREACHABLE = frozenset({"MemberUnreachable", "RPCTimeout", "ConnectionLost"})
 """Reasons of a run that was refused since a member does not answer."""
 
-_ADVICE = {
+_ADVICE_BY_ENDING = {
     RunOutcome.DEFERRED: "--wait DURATION waits for the cluster",
     RunOutcome.UNSAFE: "upgrade etcd first; or save a snapshot, and accept the risk of losing data with "
     "--allow-unsafe-version VERSION",
@@ -78,11 +79,11 @@ _ADVICE = {
     ),
     RunOutcome.STOPPED: "the members that were not defragmented are as they were",
 }
-_AFTER_WAITING = {
+_ADVICE_AFTER_WAITING = {
     RunOutcome.DEFERRED: "the time of --wait is over",
     RunOutcome.HELD: f"the time of --wait is over; {BREAK_LOCK}",
 }
-_LASTING = frozenset(
+_LASTING_REASONS = frozenset(
     {
         "CorruptAlarm",
         "DowngradeEnabled",
@@ -96,6 +97,7 @@ _LASTING = frozenset(
 """Reasons that waiting does not remove."""
 _COLUMNS = ("MEMBER", "ROLE", "OUTCOME", "BEFORE", "AFTER", "RECLAIMED", "TOOK", "WHY")
 _DRY_COLUMNS = ("MEMBER", "ROLE", "OUTCOME", "DB SIZE", "IN USE", "WOULD RECLAIM", "WHY")
+_TEXT_COLUMNS = frozenset({"MEMBER", "ROLE", "OUTCOME", "WHY"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,7 +122,7 @@ class DefragResult(CommandResult):
         }
         document["members"] = sorted(document.pop("rows"), key=lambda row: row["name"])
         for row in document["members"]:
-            del row["keysExpireAt"]  # only the run of a policy skips the leader
+            del row["keysExpireAt"]  # Only the operator's scheduled runs use this field.
         return document
 
     def print_for_people(self, *, wide: bool) -> None:
@@ -129,35 +131,22 @@ class DefragResult(CommandResult):
         if on_terminal and self.run.state.rows and not self.run.state.dry_run:
             print_line()
         # `print_run_advice` prints the notes about an alarm that is still armed, so do not print them twice.
-        advised = on_terminal and self.run.ending is RunOutcome.ALARM_LEFT
-        self.tell_except([self.run.state.alarm_notes] if advised else [], wide=wide)
+        is_in_advice = on_terminal and self.run.ending is RunOutcome.ALARM_LEFT
+        self.print_without_notes([self.run.state.alarm_notes] if is_in_advice else [], wide=wide)
 
-    def tell_except(self, known: Collection[str], *, wide: bool, table: bool = True) -> None:
-        """Print as `print_for_people` does, but without the `known` notes, which the user has read already."""
+    def print_without_notes(
+        self, known_notes: Collection[str], *, wide: bool, table: bool = True
+    ) -> None:
+        """Print the table and the summary, but leave out the notes that the user reads elsewhere."""
         state = self.run.state
+        # A terminal gets a shorter form. A pipe, which is often a log or a script, gets every detail.
+        on_terminal = sys.stdout.isatty()
         if state.rows and table:
-            members = sorted(state.rows, key=lambda row: row.name)
-            columns = _DRY_COLUMNS if state.dry_run else _COLUMNS
-            if sys.stdout.isatty() and not wide and _none_is_due(members):
-                # Leave out each member's message: `print_run_advice` compares the sizes with the rule,
-                # once for all.
-                members = [replace(row, message="") for row in members]
-            print_table(
-                (*columns, "ID", "QUOTA") if wide else columns,
-                [_cells(row, wide=wide, dry_run=state.dry_run) for row in members],
-                numbers=frozenset(columns[3:-1]),
-                reason="WHY",
-            )
-            print_line()
+            self._print_table(wide=wide, brief=on_terminal and not wide)
         if state.phase is RunPhase.COMPLETE:
-            # The message ends with the notes. Cut them off, to print only those that are new.
-            summary = state.message.removesuffix("".join(f". {note}" for note in state.note_texts))
-            notes = [n for n in state.note_texts if n not in known and n not in summary]
-            summary += reclaim_clause(state)
-            # In a pipe this is one line, so that a script finds the total in the last line.
-            for line in (
-                (summary, *notes) if sys.stdout.isatty() else [". ".join((summary, *notes))]
-            ):
+            sentences = self._summary_and_notes(known_notes)
+            # In a pipe they form one line, so that a script finds the total in the last line.
+            for line in sentences if on_terminal else [". ".join(sentences)]:
                 print_line(line)
         elif state.rows:
             print_line(
@@ -165,24 +154,45 @@ class DefragResult(CommandResult):
                 f"{format_size(state.reclaimed_bytes)} reclaimed"
             )
 
+    def _print_table(self, *, wide: bool, brief: bool) -> None:
+        state = self.run.state
+        rows = sorted(state.rows, key=lambda row: row.name)
+        if brief and _none_is_due(rows):
+            # Each message would compare a member with the thresholds. `print_run_advice` does that once.
+            rows = [replace(row, message="") for row in rows]
+        columns = _DRY_COLUMNS if state.dry_run else _COLUMNS
+        print_table(
+            (*columns, "ID", "QUOTA") if wide else columns,
+            [_cells(row, wide=wide, brief=brief, dry_run=state.dry_run) for row in rows],
+            numbers=frozenset(columns) - _TEXT_COLUMNS,
+            reason="WHY",
+        )
+        print_line()
 
-def _cells(row: MemberRow, *, wide: bool, dry_run: bool) -> list[str]:
+    def _summary_and_notes(self, known_notes: Collection[str]) -> list[str]:
+        """Return the summary of a completed run, followed by its notes that are not known yet."""
+        state = self.run.state
+        # The run has joined its message for an EtcdDefrag's status, as "SUMMARY. NOTE. NOTE".
+        joined_notes = "".join(f". {note}" for note in state.note_texts)
+        summary = state.message.removesuffix(joined_notes)
+        new_notes = [
+            note for note in state.note_texts if note not in known_notes and note not in summary
+        ]
+        return [summary + reclaim_clause(state), *new_notes]
+
+
+def _cells(row: MemberRow, *, wide: bool, brief: bool, dry_run: bool) -> list[str]:
     return [
         row.name,
         str(row.role or ""),
-        *(_dry_run_cells(row) if dry_run else _outcome_cells(row, wide=wide)),
+        *(_dry_run_cells(row) if dry_run else _outcome_cells(row, brief=brief)),
         *([f"{row.member_id:016x}", format_size(row.quota_bytes or 0)] if wide else []),
     ]
 
 
-def _outcome_cells(row: MemberRow, *, wide: bool) -> list[str]:
-    why = _why(row)
-    if (
-        row.outcome is MemberOutcome.DEFRAGMENTED
-        and not (row.reason or wide)
-        and sys.stdout.isatty()
-    ):
-        why = ""  # the figures say enough
+def _outcome_cells(row: MemberRow, *, brief: bool) -> list[str]:
+    figures_say_enough = row.outcome is MemberOutcome.DEFRAGMENTED and not row.reason
+    why = "" if brief and figures_say_enough else _why(row)
     reclaimed = None if row.reclaimed_bytes is None else max(0, row.reclaimed_bytes)
     sizes = _sizes(row.db_size_before, row.db_size_after, reclaimed)
     return [
@@ -211,64 +221,74 @@ def _why(row: MemberRow) -> str:
 def print_run_advice(result: RunResult, rule: DefragRule, *, full: bool, waited: bool) -> None:
     """Say on standard error why the run did not succeed and what to do, or why no member was defragmented.
 
-    `full`: NOSPACE was armed when the run began. `waited`: it had --wait.
+    `full` says that NOSPACE was armed when the run began, and `waited` that the command had --wait.
     """
-    # In a full etcd, `--all` gives back no more than the rule found.
-    full = full or result.ending is RunOutcome.ALARM_LEFT
-    for text in ("" if full else _not_due(result, rule), _describe_trouble(result, waited=waited)):
-        if text:
-            print_note(text)
+    # This explanation advises --all, which in a full etcd gives back no more than the rule has found.
+    is_full = full or result.ending is RunOutcome.ALARM_LEFT
+    if not is_full and (explanation := _explain_why_none_is_due(result, rule)):
+        print_note(explanation)
+    if result.ending is RunOutcome.DONE:
+        # A dry run ends as DONE even if it has found obstacles that would stop the real run.
+        advice = "; ".join(filter(None, map(_advice_for_obstacle, result.state.obstacles)))
+    else:
+        advice = _describe_failure(result, waited=waited)
+    if advice:
+        print_note(advice)
 
 
-def _describe_trouble(result: RunResult, *, waited: bool) -> str:
-    """Return why the run did not succeed, and the next step.
-
-    For a run that is done, return the advice for the *obstacles* that a dry run has found, or "". Those are
-    what would stop the real run.
-
-    Otherwise the advice is that for the run's ending or, if there is none, that for its reason. A few special
-    reasons then add to this advice, or replace it.
-    """
+def _describe_failure(result: RunResult, *, waited: bool) -> str:
+    """Return why the run did not succeed, followed by the next step."""
     state = result.state
-    ending = result.ending
-    if ending is RunOutcome.DONE:
-        return "; ".join(filter(None, map(_before_real_run, state.obstacles)))
-    text = state.message or state.reason or ending.value
-    if ending is RunOutcome.STOPPED:
-        text = "stopped as asked"
-    elif ending is RunOutcome.ALARM_LEFT:
-        text = state.alarm_notes or text
-    # A run that has lost its lock ends as HELD too, but at once.
-    wait_ran_out = waited and (ending is RunOutcome.DEFERRED or state.reason == LockHeld.reason)
-    by_ending = _ADVICE | _AFTER_WAITING if wait_ran_out else _ADVICE
-    advice = by_ending.get(ending) or advice_for(state.reason) or next_step(state.reason)
-    if ending is RunOutcome.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
-        advice = f"{advice}; {next_step(state.reason)}"
-    elif state.reason in DIFFERENCE_REASONS or (
-        state.reason in _LASTING and ending is RunOutcome.DEFERRED
-    ):
-        # The members' data or clusters differ, or the fault lasts. So do not advise --wait.
-        advice = next_step(state.reason)
-    elif state.reason == PermissionDenied.reason:
-        advice = f"or {another_user_advice()}"  # The message begins with the role.
-    # This changes both only if a member's certificate lacks its address.
-    text, advice = adapt_certificate_advice(text, advice)
-    return f"{text.rstrip('.')}; {advice}" if advice else text
+    problem = state.message or state.reason or result.ending.value
+    if result.ending is RunOutcome.STOPPED:
+        problem = "stopped as asked"
+    elif result.ending is RunOutcome.ALARM_LEFT:
+        problem = state.alarm_notes or problem
+    advice = _advice_for_failure(result.ending, state.reason, waited=waited)
+    problem, advice = adapt_certificate_advice(problem, advice)
+    return f"{problem.rstrip('.')}; {advice}" if advice else problem
 
 
-def _before_real_run(reason: str) -> str:
+def _advice_for_failure(ending: RunOutcome, reason: str, *, waited: bool) -> str:
+    """Return the next step after a run that did not succeed, or "" if none is known.
+
+    `next_step` has the remedies for a defragmentation's own refusals, and `advice_for` those for errors that
+    any command can meet.
+    """
+    is_deferred = ending is RunOutcome.DEFERRED
+    members_differ = reason in DIFFERENCE_REASONS
+    if members_differ or (is_deferred and reason in _LASTING_REASONS):
+        # Waiting does not help here, so the ending's usual advice of --wait would mislead.
+        return next_step(reason)
+    if reason == PermissionDenied.reason:
+        # The error's message already names one remedy, the role to grant.
+        return f"or {another_user_advice()}"
+
+    # A run that has lost its lock ends as HELD too, but without having waited.
+    wait_ran_out = waited and (is_deferred or reason == LockHeld.reason)
+    if wait_ran_out and ending in _ADVICE_AFTER_WAITING:
+        advice = _ADVICE_AFTER_WAITING[ending]
+    else:
+        advice = _ADVICE_BY_ENDING.get(ending) or advice_for(reason) or next_step(reason)
+    if is_deferred and reason in {*UNREACHABLE, DEFRAGMENTING}:
+        # The member may come back by itself, or it may not. So offer both waiting and the remedy.
+        return f"{advice}; {next_step(reason)}"
+    return advice
+
+
+def _advice_for_obstacle(reason: str) -> str:
     """Say what removes an obstacle that a dry run has found."""
     if reason == LockHeld.reason:
-        return _ADVICE[RunOutcome.HELD]
+        return _ADVICE_BY_ENDING[RunOutcome.HELD]
     return advice_for(reason) or next_step(reason)
 
 
 def _none_is_due(rows: Collection[MemberRow]) -> bool:
-    # Whether the rule has selected no voter. Learners do not count, because they are never defragmented.
+    """Return whether every voter is below the thresholds. Learners are never defragmented anyway."""
     return all(row.reason == "BelowThreshold" for row in rows if row.role != MemberRole.LEARNER)
 
 
-def _not_due(result: RunResult, rule: DefragRule) -> str:
+def _explain_why_none_is_due(result: RunResult, rule: DefragRule) -> str:
     """If every voter was below the rule's thresholds, return a sentence that says why; else ""."""
     rows = result.state.rows
     if not rows or not _none_is_due(rows):
@@ -278,15 +298,17 @@ def _not_due(result: RunResult, rule: DefragRule) -> str:
             "how much there is to give back is known only after the compaction; a run without --dry-run "
             "waits for it, for a limited time"
         )
-    free = max((row.db_size_before or 0) - (row.db_size_in_use_before or 0) for row in rows)
-    wanted = f"over {format_size(rule.free_space_above)}"
+    most_free_bytes = max(
+        (row.db_size_before or 0) - (row.db_size_in_use_before or 0) for row in rows
+    )
+    thresholds = f"over {format_size(rule.free_space_above)}"
     if rule.quota_usage_above is not None:
         share = f"{float(rule.quota_usage_above):.0%} of the quota"
-        wanted += f", or {format_size(rule.min_reclaim)} above {share}"
+        thresholds += f", or {format_size(rule.min_reclaim)} above {share}"
     if rule.fragmentation_above is not None:
         share = f"{float(rule.fragmentation_above):.0%} of a file"
-        wanted += f", or {share} and at least {format_size(rule.min_reclaim)}"
+        thresholds += f", or {share} and at least {format_size(rule.min_reclaim)}"
     return (
-        f"a member has at most {format_size(max(0, free))} to give back, the rule wants {wanted}; "
-        "--all defragments it anyway"
+        f"a member has at most {format_size(max(0, most_free_bytes))} to give back, "
+        f"the rule wants {thresholds}; --all defragments it anyway"
     )

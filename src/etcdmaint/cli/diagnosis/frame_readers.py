@@ -1,8 +1,11 @@
-"""Asks the API servers for `diagnose` whether they can read frames. No failure ends the diagnosis.
+"""Finds out for `etcdmaint diagnose` whether every API server can read the compressed values in etcd.
 
-A *frame* is a value in its compressed form. An *old* API server, one before Kubernetes 1.38, can read it only
-through a gateway, a proxy that decompresses it. A gateway probe, a special read, shows whether an API server
-uses one.
+An API server before Kubernetes 1.38 cannot decompress a value, whose compressed form is called a frame. It has
+to reach etcd through a gateway, which is our proxy that decompresses for it. If it connects directly, its reads
+of that resource fail although etcd is healthy. So this module lists the old API servers, and sends each a test
+read that shows whether it goes through a gateway.
+
+A failure of this check never ends the diagnosis. The question is then listed as unknown.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import re
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.cli.exits import missing_package
@@ -29,7 +32,8 @@ if TYPE_CHECKING:
 
 # An API server that reads etcd directly takes three seconds for each resource.
 _PROBING_SECONDS: Final = 60.0
-# Older releases have the group in the label `resource`.
+# Matches the group and resource of each counter that is not 0. Older releases have no label `group`, and
+# append the group to `resource`.
 _DECODE_ERRORS: Final = re.compile(
     r'^apiserver_storage_decode_errors_total\{(?:group="([^"]*)",)?resource="([^"]*)"\} (?!0$)',
     re.MULTILINE,
@@ -40,83 +44,106 @@ async def with_frame_reader_faults(
     connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace, facts: DiagnosisFacts
 ) -> DiagnosisFacts:
     """Return `facts`, with which API server cannot read the frames in etcd, or why that is not known."""
-    # The resources that have frames, each with whether such a value is also encrypted.
-    framed = {**dict.fromkeys(facts.compressed, False), **facts.frame_encrypted_by_resource}
-    kubernetes = connection.named_kubernetes
-    why = connection.why_no_kubernetes
-    # Ask only for an etcd of Kubernetes that has a majority, and that has frames or was only sampled
-    # (`live_bytes_are_sampled`).
-    if not (
-        facts.is_kubernetes
-        and facts.quorum_read_succeeded
-        and (framed or facts.live_bytes_are_sampled)
-    ):
+    compressed = list(dict.fromkeys([*facts.compressed, *facts.frame_encrypted_by_resource]))
+    encrypted = [name for name in compressed if facts.frame_encrypted_by_resource.get(name)]
+    # If the diagnosis has read only a sample of the values, it may have missed the frames.
+    may_have_frames = compressed or facts.live_bytes_are_sampled
+    if not (facts.is_kubernetes and facts.quorum_read_succeeded and may_have_frames):
         return facts
+    check = _ReaderCheck(connection, cluster, keyspace, compressed=compressed, encrypted=encrypted)
     try:
-        if kubernetes:
-            from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
-            from etcdmaint.rollout.servers.readers import servers_before_1_38
-
-            prefix = keyspace.root.decode("utf-8", "replace")
-            timeout = connection.command_timeout
-            async with asyncio.timeout(2 * timeout) as deadline, kubernetes.api() as api:
-                # `why` is empty if these API servers are proven to use this etcd.
-                if not (
-                    why := await why_not_proven_own_etcd(cluster, api, prefix, timeout=timeout)
-                ):
-                    old = await servers_before_1_38(api)
-                    # The facts come from a sample, which may have missed the frames.
-                    if old and not framed:
-                        framed = await _missed_by_sample(api, old[0], cluster, keyspace)
-                    deadline.reschedule(asyncio.get_running_loop().time() + _PROBING_SECONDS)
-                    condition = (
-                        await _check_readable(api, cluster, prefix, framed, old)
-                        if old and framed
-                        else None
-                    )
-                    if condition and condition.status is False:
-                        return replace(facts, unreadable=condition.message)
-                    why = condition.message if condition else ""
+        return await check.add_result_to(facts)
     except ModuleNotFoundError as error:
         why = missing_package(error)
     except (EtcdmaintError, TimeoutError) as error:
         why = str(error) or "the API servers do not answer in time"
     except (KeyError, TypeError, ValueError):
         why = "the API server's answer is no list of objects"
-    if not (why and framed):
-        return facts
-    unknown = (
-        f"Whether every API server can read the compressed {format_list(sorted(framed))}: {why}."
-    )
-    return replace(facts, unknown=(*facts.unknown, unknown))
+    return check.add_unknown_to(facts, why)
 
 
-async def _check_readable(
-    api: KubeApi, cluster: ClusterClient, prefix: str, framed: dict[str, bool], old: list[str]
-) -> Condition | None:
-    """Return the condition that says whether the `old` API servers can read the `framed` resources."""
-    from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
-    from etcdmaint.rollout.servers.readers import probe_routes, readable_condition
-    from etcdmaint.rollout.servers.routes import RouteChecker
+@dataclass(slots=True)
+class _ReaderCheck:
+    """One check of the API servers. Its imports are local because the Kubernetes client is optional."""
 
-    # No gateway helps with a frame inside the encryption.
-    encrypted_routes = {
-        name: GatewayRoutes(bypassing_addresses=tuple(old))
-        for name, encrypted in framed.items()
-        if encrypted
-    }
-    checker = RouteChecker(api, SystemClock(), prefix, 0)
-    return readable_condition(
-        encrypted_routes or await probe_routes(checker, cluster, sorted(framed)), old
-    )
+    connection: ConnectionOptions
+    cluster: ClusterClient
+    keyspace: Keyspace
+    compressed: list[str]
+    """The resources that are known to have frames. If there is none, the check looks for some itself."""
+    encrypted: list[str]
+    """Those of them that have a frame which is also encrypted."""
+
+    async def add_result_to(self, facts: DiagnosisFacts) -> DiagnosisFacts:
+        """Ask the API servers, and return `facts` with the answer. Raises if a request fails."""
+        kubernetes = self.connection.named_kubernetes
+        if not kubernetes:
+            return self.add_unknown_to(facts, self.connection.why_no_kubernetes)
+        from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
+        from etcdmaint.rollout.servers.readers import servers_before_1_38
+
+        prefix = self.keyspace.root.decode("utf-8", "replace")
+        timeout = self.connection.command_timeout
+        async with asyncio.timeout(2 * timeout) as deadline, kubernetes.api() as api:
+            # The API servers of another cluster would say nothing about this etcd.
+            if doubt := await why_not_proven_own_etcd(self.cluster, api, prefix, timeout=timeout):
+                return self.add_unknown_to(facts, doubt)
+            old_servers = await servers_before_1_38(api)
+            if old_servers and not self.compressed:
+                self.compressed = await _missed_by_sample(
+                    api, old_servers[0], self.cluster, self.keyspace
+                )
+            # The test reads are slow, so they get a time limit of their own.
+            deadline.reschedule(asyncio.get_running_loop().time() + _PROBING_SECONDS)
+            if not (old_servers and self.compressed):
+                return facts
+            problem = await self._find_problem(api, prefix, old_servers)
+        if problem is None:
+            return facts
+        if problem.status is False:
+            return replace(facts, unreadable=problem.message)
+        return self.add_unknown_to(facts, problem.message)
+
+    def add_unknown_to(self, facts: DiagnosisFacts, why: str) -> DiagnosisFacts:
+        """Return `facts` with why the check has no answer, which matters only if there are frames."""
+        if not (why and self.compressed):
+            return facts
+        resources = format_list(sorted(self.compressed))
+        unknown = f"Whether every API server can read the compressed {resources}: {why}."
+        return replace(facts, unknown=(*facts.unknown, unknown))
+
+    async def _find_problem(
+        self, api: KubeApi, prefix: str, old_servers: list[str]
+    ) -> Condition | None:
+        """Return None if the old API servers can read all frames, and otherwise the condition Readable.
+
+        Its status is False if one of them cannot, and None if that could not be found out.
+        """
+        from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
+        from etcdmaint.rollout.servers.readers import probe_routes, readable_condition
+        from etcdmaint.rollout.servers.routes import RouteChecker
+
+        if self.encrypted:
+            # A gateway cannot decompress a frame inside the encryption. So no test read is needed: for these
+            # resources, every old API server is as badly off as one that bypasses the gateways.
+            all_bypass = GatewayRoutes(bypassing_addresses=tuple(old_servers))
+            return readable_condition(dict.fromkeys(self.encrypted, all_bypass), old_servers)
+        # The checker caches its answers for an interval. With 0, it always asks.
+        checker = RouteChecker(api, SystemClock(), prefix, interval_seconds=0)
+        routes = await probe_routes(checker, self.cluster, sorted(self.compressed))
+        return readable_condition(routes, old_servers)
 
 
 async def _missed_by_sample(
     api: KubeApi, address: str, cluster: ClusterClient, keyspace: Keyspace
-) -> dict[str, bool]:
-    """Return the resources that have a frame, among those that this API server has failed to decode."""
+) -> list[str]:
+    """Return the resources with frames that the diagnosis's sample has missed.
+
+    Searching all of etcd would be costly. So only those resources are searched for which the metrics of the old
+    API server at `address` count errors of decoding.
+    """
     server = api.for_server(address)
-    framed = {}
+    compressed = []
     try:
         metrics = await server.get_text("/metrics")
     finally:
@@ -126,6 +153,7 @@ async def _missed_by_sample(
         plural, _, whole_group = name.partition(".")
         with suppress(InvalidInput):
             search = ValueSearch(keyspace.prefix(whole_group, plural), is_frame)
-            if (await ask_any_voter(cluster, search.finds))[1]:
-                framed[name] = False
-    return framed
+            _, has_frame = await ask_any_voter(cluster, search.finds)
+            if has_frame and name not in compressed:
+                compressed.append(name)
+    return compressed

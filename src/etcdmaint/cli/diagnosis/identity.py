@@ -1,7 +1,8 @@
-"""Finds out for `diagnose` whether the kubeconfig leads to the cluster that stores its objects in this etcd.
+"""Finds out for `etcdmaint diagnose` whether the kubeconfig leads to the cluster that uses this etcd.
 
-`diagnose` prints a plan of commands. Those that use the Kubernetes API must not reach another cluster. The
-*identity* is OWN, ANOTHER or UNKNOWN. The comparison of the API server's cache may have shown it already.
+`diagnose` prints a plan of commands, and some of them use the Kubernetes API, for example to delete objects.
+The user's kubeconfig may lead to quite another cluster, which those commands must not reach. So the plan
+depends on a `ClusterIdentity`: the kubeconfig's cluster is this etcd's OWN, is ANOTHER, or is UNKNOWN.
 """
 
 from __future__ import annotations
@@ -21,21 +22,30 @@ from etcdmaint.errors import EtcdmaintError
 from etcdmaint.health.identity import ClusterIdentity, identity_of
 
 DEFAULT_KUBECONFIG = "~/.kube/config"
+_ERRORS_THAT_LEAVE_IT_UNKNOWN = (
+    EtcdmaintError,
+    TimeoutError,
+    ModuleNotFoundError,  # The Kubernetes client is an optional package.
+    # The server has answered with JSON that is not the expected object.
+    KeyError,
+    TypeError,
+)
 
 
 async def with_cluster_identity(
     connection: ConnectionOptions, keyspace: Keyspace, facts: DiagnosisFacts
 ) -> DiagnosisFacts:
-    """Return `facts` with the identity. Ask an API server only if the plan depends on the answer.
+    """Return `facts` with the identity. The request for it takes at most --command-timeout.
 
-    The request takes at most --command-timeout. If it fails, the identity stays UNKNOWN.
+    No request is made if an earlier step of the diagnosis has found the identity, or if the plan is the same
+    either way.
     """
     if (
         facts.identity is ClusterIdentity.UNKNOWN
         and facts.is_kubernetes
         and _plan_depends_on_identity(facts)
     ):
-        with suppress(EtcdmaintError, TimeoutError, ModuleNotFoundError, KeyError, TypeError):
+        with suppress(*_ERRORS_THAT_LEAVE_IT_UNKNOWN):
             facts = replace(facts, identity=await _read_identity(connection, keyspace))
     # The plan has kubectl commands too, and the proof is only for the API that etcdmaint has reached.
     if facts.identity is ClusterIdentity.OWN and _kubectl_differs(connection):
@@ -44,38 +54,54 @@ async def with_cluster_identity(
 
 
 async def pinning_flags(connection: ConnectionOptions) -> tuple[str, ...]:
-    """Return the flags that name the kubeconfig and the context which have led to etcd by default.
+    """Return the --kubeconfig and --context that a printed command needs to find this etcd again.
 
-    With them, a printed command reaches the same cluster in a terminal that has other defaults.
+    With --statefulset or --connection, etcd is found through the Kubernetes API. If that API was chosen by
+    $KUBECONFIG or the current context, the same command could reach another etcd in another terminal. These
+    flags spell out such defaults. Those that the user has typed are not repeated.
     """
-    if not (connection.pods or connection.object_name):
+    has_statefulset_flag = bool(connection.pods)
+    has_connection_flag = bool(connection.object_name)
+    if not (has_statefulset_flag or has_connection_flag):
         return ()
-    given = connection.kubernetes
-    login = (await connection.kubernetes.access()).login
-    path = "" if given.kubeconfig else os.environ.get("KUBECONFIG")
-    context = "" if given.context or login is None else login.context.name
-    flags = {"kubeconfig": path, "context": context}
-    return tuple(f"--{name}={value}" for name, value in flags.items() if value)
+    typed = connection.kubernetes
+    login = (await typed.access()).login
+    defaults = {
+        "kubeconfig": "" if typed.kubeconfig else os.environ.get("KUBECONFIG"),
+        "context": "" if typed.context or login is None else login.context.name,
+    }
+    return tuple(f"--{name}={value}" for name, value in defaults.items() if value)
 
 
 def _plan_depends_on_identity(facts: DiagnosisFacts) -> bool:
     """Return whether the findings for this etcd's own cluster differ from those for another."""
-    own = ClusterIdentity.OWN
-    other = ClusterIdentity.ANOTHER
-    return findings_of(replace(facts, identity=own)) != findings_of(replace(facts, identity=other))
+    if_own = findings_of(replace(facts, identity=ClusterIdentity.OWN))
+    if_another = findings_of(replace(facts, identity=ClusterIdentity.ANOTHER))
+    return if_own != if_another
 
 
 async def _read_identity(connection: ConnectionOptions, keyspace: Keyspace) -> ClusterIdentity:
+    """Compare what the API server returns with what etcd stores, such as the UID of kube-system."""
     from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 
-    # With --statefulset, the login has taken place already.
-    kubernetes = connection.kubernetes if connection.pods else connection.named_kubernetes
-    if (kubernetes := kubernetes or _default_without_login()) is None:
+    kubernetes = _kubernetes_to_ask(connection)
+    if kubernetes is None:
         return ClusterIdentity.UNKNOWN
     prefix = keyspace.root.decode("utf-8", "replace")
     timeout = connection.command_timeout
     async with asyncio.timeout(timeout), await connection.open() as etcd, kubernetes.api() as api:
-        return identity_of(await why_not_proven_own_etcd(etcd, api, prefix, timeout=timeout))
+        doubt = await why_not_proven_own_etcd(etcd, api, prefix, timeout=timeout)
+        # No doubt means OWN, and a different UID means ANOTHER. Any other doubt means UNKNOWN.
+        return identity_of(doubt)
+
+
+def _kubernetes_to_ask(connection: ConnectionOptions) -> KubernetesOptions | None:
+    """Return the Kubernetes API that the plan's commands would use, unless it needs an unexpected login."""
+    if connection.pods:
+        # With --statefulset, we have logged in already, to reach etcd's Pods.
+        return connection.kubernetes
+    # An API is "named" if a flag, $KUBECONFIG or the installer on this host has chosen it.
+    return connection.named_kubernetes or _default_without_login()
 
 
 def _default_without_login() -> KubernetesOptions | None:
@@ -96,10 +122,9 @@ def _kubectl_differs(connection: ConnectionOptions) -> bool:
 
     In a Pod, etcdmaint prefers the Pod's own account, and kubectl prefers ~/.kube/config.
     """
-    is_chosen = connection.kubernetes.flags or os.environ.get("KUBECONFIG")
-    return bool(
-        os.environ.get("KUBERNETES_SERVICE_HOST") and not is_chosen and _default_kubeconfig()
-    )
+    runs_in_pod = bool(os.environ.get("KUBERNETES_SERVICE_HOST"))
+    user_chose_cluster = bool(connection.kubernetes.flags or os.environ.get("KUBECONFIG"))
+    return runs_in_pod and not user_chose_cluster and _default_kubeconfig() is not None
 
 
 def _default_kubeconfig() -> Path | None:

@@ -1,6 +1,11 @@
-"""Merges two diagnoses for `diagnose`: that of the members, and that of this host's database file.
+"""Combines two diagnoses for `etcdmaint diagnose`: that of the running members, and that of a database file.
 
-The file is read when too few members answer, or when they keep exiting. It may show a cause that they cannot.
+If too few members answer, or they keep exiting, their answers do not show why, and the resulting plan may go as
+far as a reset of the cluster. So `diagnose` also reads the database file of the member on this host. That may
+show the real cause, such as a full or damaged file, or one that etcd has no permission to open.
+
+A diagnosis is a list of findings, each with the steps that remedy it. The user reads and follows them in
+order, so this module decides which findings come first, and which lose their steps.
 """
 
 from __future__ import annotations
@@ -9,74 +14,123 @@ from dataclasses import replace
 
 from etcdmaint.cli.diagnosis.report import Diagnosis, conclude
 from etcdmaint.diagnosis.analysis.quotas import db_sizes_and_quotas, shared_quota
-from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
+from etcdmaint.diagnosis.facts import DiagnosisFacts, Finding, FindingLevel
 from etcdmaint.diagnosis.findings.files import wrong_owner_finding
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room.quota import is_well_below_quota
 
 
 def diagnosis_with_member_file(
-    live: Diagnosis, live_facts: DiagnosisFacts, file: DiagnosisFacts
+    cluster_diagnosis: Diagnosis, cluster_facts: DiagnosisFacts, file_facts: DiagnosisFacts
 ) -> tuple[Diagnosis, DiagnosisFacts]:
-    """Return the diagnosis to show, and its facts.
+    """Return the diagnosis to show, and the facts to show with it."""
+    file_diagnosis = conclude(
+        _with_cluster_quota(file_facts, cluster_facts), cluster_diagnosis.seconds
+    )
+    if cluster_diagnosis.state is FindingLevel.DAMAGED:
+        # Damage that the members report, such as differing data, is more than one file can show.
+        return cluster_diagnosis, cluster_facts
+    if file_diagnosis.state is FindingLevel.DAMAGED or _nospace_explains_outage(
+        file_facts, cluster_facts
+    ):
+        return _led_by_file(file_diagnosis, cluster_diagnosis), file_facts
 
-    `live` and `live_facts` come from the members, and `file` from the database file. A full or damaged file
-    explains the outage. Its plan then replaces the members' plan, which may advise a reset of the cluster.
+    database = file_facts.file
+    if database and database.wrong_owner:
+        # The remedy moves from the file's diagnosis into the cluster's plan.
+        owner_finding = wrong_owner_finding(database.wrong_owner)
+        cluster_diagnosis = _with_chown_first(cluster_diagnosis, owner_finding)
+        remaining = tuple(each for each in file_diagnosis.findings if each != owner_finding)
+        file_diagnosis = replace(file_diagnosis, findings=remaining)
+
+    if cluster_facts.members_with_sizes:
+        # Some member has reported its sizes, so the file is not needed for them.
+        return cluster_diagnosis, cluster_facts
+    return _led_by_cluster(cluster_diagnosis, file_diagnosis), file_facts
+
+
+def _led_by_file(file_diagnosis: Diagnosis, cluster_diagnosis: Diagnosis) -> Diagnosis:
+    """Return the diagnosis of a file that explains the outage. Its plan replaces the cluster's.
+
+    A lost majority is still reported, right after the cause, because members may be missing for another reason
+    too. But its steps are dropped, since they may advise a reset.
     """
-    of_file = conclude(_with_quota_of(live_facts, file), live.seconds)
-    if live.state is FindingLevel.DAMAGED:
-        return live, live_facts  # One file does not show that members differ.
-    if of_file.state is FindingLevel.DAMAGED or _explains_outage(file, live_facts):
-        # Keep the finding of a lost majority, without its steps: members may be missing for another reason.
-        lost = (
-            replace(each, steps=())
-            for each in live.findings
-            if each.state is FindingLevel.NO_MAJORITY
-        )
-        findings = (of_file.findings[0], *lost, *of_file.findings[1:])
-        return replace(of_file, findings=findings, checks=live.checks), file
-    if file.file and file.file.wrong_owner:
-        # That this is the cause is not certain, so the members' plan stays. But `chown` loses nothing, and
-        # must come before a reset.
-        owner = wrong_owner_finding(file.file.wrong_owner)
-        (chown,) = owner.steps
-        chown = replace(chown, text=f"On this host, {owner.summary} {chown.text}")
-        first, *others = live.findings
-        live = replace(live, findings=(replace(first, steps=(chown, *first.steps)), *others))
-        of_file = replace(
-            of_file, findings=tuple(each for each in of_file.findings if each != owner)
-        )
-    if live_facts.members_with_sizes:
-        return live, live_facts
-    # No room can be made before a member answers, and one that is only slow must not be restarted.
-    shown = (replace(each, steps=()) if each.is_about_space else each for each in of_file.findings)
-    findings = (*live.findings, *shown)
-    unknown = (*live.unknown, *of_file.unknown)
+    cause, *other_findings = file_diagnosis.findings
+    lost_majority = [
+        replace(finding, steps=())
+        for finding in cluster_diagnosis.findings
+        if finding.state is FindingLevel.NO_MAJORITY
+    ]
     return replace(
-        of_file, state=live.state, findings=findings, unknown=unknown, checks=live.checks
-    ), file
+        file_diagnosis,
+        findings=(cause, *lost_majority, *other_findings),
+        checks=cluster_diagnosis.checks,
+    )
 
 
-def _with_quota_of(live_facts: DiagnosisFacts, file: DiagnosisFacts) -> DiagnosisFacts:
-    """Return the file's facts, with a pending quota of at least that of the members that answered.
+def _led_by_cluster(cluster_diagnosis: Diagnosis, file_diagnosis: Diagnosis) -> Diagnosis:
+    """Return the plan for a cluster that does not answer, followed by what the file shows.
 
-    The advised quota is for every member, so it must not be smaller than theirs.
+    The file's findings about space lose their steps. No room can be made before a member answers, and a member
+    that is only slow must not be restarted.
     """
-    if file.installer is None:
-        return file
-    min_quota = max(file.installer.pending_quota, shared_quota(db_sizes_and_quotas(live_facts)))
-    return replace(file, installer=replace(file.installer, pending_quota=min_quota))
+    file_findings = [
+        replace(finding, steps=()) if finding.is_about_space else finding
+        for finding in file_diagnosis.findings
+    ]
+    return replace(
+        file_diagnosis,
+        state=cluster_diagnosis.state,
+        findings=(*cluster_diagnosis.findings, *file_findings),
+        unknown=(*cluster_diagnosis.unknown, *file_diagnosis.unknown),
+        checks=cluster_diagnosis.checks,
+    )
 
 
-def _explains_outage(file: DiagnosisFacts, live_facts: DiagnosisFacts) -> bool:
-    """Whether NOSPACE in this file explains why the members do not stay up.
+def _with_chown_first(diagnosis: Diagnosis, owner_finding: Finding) -> Diagnosis:
+    """Return the diagnosis with the `chown` for a file of the wrong owner as its very first step.
 
-    A full file does, unless its member was removed. An alarm in a file that has room does only where servers
-    exit on a full etcd, and no majority answers: the other members may still be full.
+    It is not certain that the owner has caused the outage, so the other steps stay. But `chown` loses nothing,
+    and so must be tried before a reset.
     """
-    if AlarmKind.NOSPACE not in file.alarms or (file.file and file.file.is_removed):
+    (chown,) = owner_finding.steps
+    chown = replace(chown, text=f"On this host, {owner_finding.summary} {chown.text}")
+    first, *others = diagnosis.findings
+    first = replace(first, steps=(chown, *first.steps))
+    return replace(diagnosis, findings=(first, *others))
+
+
+def _with_cluster_quota(
+    file_facts: DiagnosisFacts, cluster_facts: DiagnosisFacts
+) -> DiagnosisFacts:
+    """Return the file's facts, changed so that no smaller quota is advised than the running members have.
+
+    An advised quota is for every member. The plan never advises less than `pending_quota`, the quota that this
+    host's configuration sets for etcd's next start, so that is the value to raise.
+    """
+    installer = file_facts.installer
+    if installer is None:
+        return file_facts
+    running_quota = shared_quota(db_sizes_and_quotas(cluster_facts))
+    min_quota = max(installer.pending_quota, running_quota)
+    return replace(file_facts, installer=replace(installer, pending_quota=min_quota))
+
+
+def _nospace_explains_outage(file_facts: DiagnosisFacts, cluster_facts: DiagnosisFacts) -> bool:
+    """Return whether a NOSPACE alarm that is stored in the file explains why the members do not stay up."""
+    member_was_removed = file_facts.file is not None and file_facts.file.is_removed
+    if AlarmKind.NOSPACE not in file_facts.alarms or member_was_removed:
         return False
-    if not all(is_well_below_quota(each.db_size, each.quota) for each in file.members_with_sizes):
+    file_has_room = all(
+        is_well_below_quota(member.db_size, member.quota)
+        for member in file_facts.members_with_sizes
+    )
+    if not file_has_room:
         return True
-    is_served = bool(live_facts.members_with_sizes and live_facts.quorum_read_succeeded)
-    return bool(file.installer and file.installer.server) and not is_served
+    # The other members may still be full. That stops them only where etcd is started by a server that exits
+    # while etcd is full, as k3s does. If a majority answers, it has evidently not stopped them.
+    exits_when_full = bool(file_facts.installer and file_facts.installer.server)
+    majority_answers = bool(
+        cluster_facts.members_with_sizes and cluster_facts.quorum_read_succeeded
+    )
+    return exits_when_full and not majority_answers

@@ -1,9 +1,11 @@
-"""Checks a brake that a person asks for, and prepares one as the last step of a rescue.
+"""Checks a brake that the user asks for with `etcdmaint brake` or `etcdmaint rescue --brake`.
 
-A *brake* is an EtcdBrake: until it expires, an admission policy denies new objects of one resource. That stops
-a client that fills etcd. A *late brake* is set right after a rescue, because a full etcd cannot store it.
+A brake stops a client that floods etcd: until the EtcdBrake object expires, an admission policy denies new
+objects of one resource. A brake with a misspelt name would deny nothing while the user relies on it, so
+`BrakeRequest.check` refuses it.
 
-A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
+An etcd under NOSPACE cannot store the EtcdBrake. So `rescue`, which makes etcd accept writes again, sets it
+late, right after it has disarmed NOSPACE. `prepare_late_brake` checks beforehand that this will work.
 """
 
 from __future__ import annotations
@@ -11,7 +13,8 @@ from __future__ import annotations
 import shlex
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
@@ -35,9 +38,12 @@ from etcdmaint.protection.brakes.objects import (
 from etcdmaint.quantities import quoted
 
 if TYPE_CHECKING:
+    from fractions import Fraction
+
     from etcdmaint.cli.source.connection import ConnectionOptions
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.protection.brakes.late_brake import LateBrake
+    from etcdmaint.etcd.cluster import ClusterClient
+    from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
 
 # An API server notices a new policy or CRD within half a minute.
 CONFIRM_SECONDS: Final = 40.0
@@ -49,7 +55,7 @@ _SERVICE_ACCOUNTS: Final = Resource("", "v1", "serviceaccounts", "ServiceAccount
 class BrakeRequest:
     """A brake as the flags ask for it.
 
-    `prefix` is how those flags begin, so that errors name the right flag.
+    `prefix` is how those flags begin, "--" or "--brake-", so that errors name the right flag.
     """
 
     scope: BrakeScope
@@ -63,16 +69,20 @@ class BrakeRequest:
     def of(
         cls,
         resource: tuple[str, str],
-        narrowing: tuple[str | None, ...],
+        narrowing: tuple[str | None, str | None, str | None],
         seconds: float,
         prefix: str,
     ) -> BrakeRequest:
-        """Build a request from a resource, and its namespace, user and field manager."""
-        return cls(
-            BrakeScope(resource_display_name(*resource), *(each or "" for each in narrowing)),
-            seconds,
-            prefix=prefix,
+        """Build a request from the flags: the resource's group and plural, and what narrows the brake."""
+        group, plural = resource
+        namespace, user, field_manager = narrowing
+        scope = BrakeScope(
+            resource=resource_display_name(group, plural),
+            namespace=namespace or "",
+            user=user or "",
+            manager=field_manager or "",
         )
+        return cls(scope, seconds, prefix=prefix)
 
     def brake(self, api: KubeApi) -> Brake:
         """Return the brake, beginning now by the API server's clock."""
@@ -134,7 +144,9 @@ class BrakeRequest:
             print_note(
                 f"this user is no ServiceAccount. Those are named {_ACCOUNT_PREFIX}NAMESPACE:NAME"
             )
-        for flag, resource, namespace, name in (each for each in names_to_check if each[-1]):
+        for flag, resource, namespace, name in names_to_check:
+            if not name:
+                continue
             try:
                 await api.get(resource, namespace, name)
             except NotFound:
@@ -145,68 +157,97 @@ class BrakeRequest:
                 continue
 
 
+class _DisarmLimit(NamedTuple):
+    """How full etcd may be when the rescue disarms NOSPACE."""
+
+    max_quota_share: Fraction
+    why_not_higher: str = ""
+    """A sentence for the rescue's plan, if the brake does not raise the limit as the user may expect."""
+
+
 async def prepare_late_brake(
     request: BrakeRequest, connection: ConnectionOptions, keyspace: Keyspace
 ) -> tuple[LateBrake, str]:
-    """Check that a rescue can end with this brake. Return the brake, and a step of the rescue's plan.
+    """Check that a rescue can end with this brake, without setting it yet.
 
-    The late brake has a function that sets it, and the share of the quota up to which NOSPACE may be disarmed.
-    That share can be higher than usual, because the brake stops the client that has filled etcd.
+    Return the `LateBrake` through which the rescue sets it, and the line that announces it in the plan.
     """
     from etcdmaint.cli.source.apiserver import check_etcd
-    from etcdmaint.etcd.cluster import ask_any_voter
-    from etcdmaint.health.room.members import quota_of
-    from etcdmaint.health.room.quota import HEADROOM_LIMIT
-    from etcdmaint.protection.brakes.late_brake import (
-        BrakeOutcome,
-        LateBrake,
-        disarm_limit,
-        not_braked,
-        read_flood_size,
-    )
+    from etcdmaint.protection.brakes.late_brake import LateBrake
 
-    timeout = connection.command_timeout
     request = replace(request, api_flags=connection.kubernetes.flags)
     async with connection.kubernetes.api() as api, await connection.open() as cluster:
-        # First, so that nothing is advised for another cluster.
+        # Prove first that this API server uses this etcd, so that no error advises changing another cluster.
         await check_etcd(connection, cluster, api, keyspace)
         await request.check(api)
         await set_brake(api, request.brake(api), dry_run=True)
-        # The late brakes of earlier rescues that are still in force.
-        earlier_brakes = [
-            each
-            for each in await list_brakes(api)
-            if each.after_rescue and api.server_now() < each.until
-        ]
-        _, status = await ask_any_voter(cluster, lambda voter: voter.status(timeout=timeout))
-        member_id = status.header.member_id
-        size = await read_flood_size(cluster, member_id, keyspace, request.scope)
-        metrics = await cluster.metrics(member_id, timeout=timeout)
+        limit = await _choose_disarm_limit(request.scope, connection, keyspace, api, cluster)
+    plan_line = f"deny new {request.scope} at once"
+    if limit.why_not_higher:
+        plan_line += f". {limit.why_not_higher}"
+    set_later = partial(_set_and_confirm, request, connection)
+    return LateBrake(max_quota_share=limit.max_quota_share, set=set_later), plan_line
+
+
+async def _choose_disarm_limit(
+    scope: BrakeScope,
+    connection: ConnectionOptions,
+    keyspace: Keyspace,
+    api: KubeApi,
+    cluster: ClusterClient,
+) -> _DisarmLimit:
+    """Decide how full etcd may be when NOSPACE is disarmed, given that this brake follows at once.
+
+    Usually the files must be within 90 % of the quota (HEADROOM_LIMIT), or etcd would soon be full again.
+    After a flood of new objects they cannot shrink that far, because the data is live. But once the brake has
+    stopped the flood, only the other clients need room. If they need 3 % of the quota, the limit is 97 %.
+    """
+    from etcdmaint.etcd.cluster import ask_any_voter
+    from etcdmaint.health.room.members import quota_of
+    from etcdmaint.health.room.quota import HEADROOM_LIMIT
+    from etcdmaint.protection.brakes.late_brake import disarm_limit, read_flood_size
+
+    timeout = connection.command_timeout
+    brakes_of_earlier_rescues = [
+        brake
+        for brake in await list_brakes(api)
+        if brake.after_rescue and api.server_now() < brake.until
+    ]
+    _, status = await ask_any_voter(cluster, lambda voter: voter.status(timeout=timeout))
+    member_id = status.header.member_id
+    # The number and size of the objects to be braked. All other writes in the metrics are other clients'.
+    flood_size = await read_flood_size(cluster, member_id, keyspace, scope)
+    metrics = await cluster.metrics(member_id, timeout=timeout)
     quota = quota_of(status, metrics, connection.target.quota_bytes)
-    step = f"deny new {request.scope} at once"
-    # The usual share, which leaves the quota's last tenth free.
-    limit = HEADROOM_LIMIT
-    if earlier_brakes:
-        step += f". etcd has filled up under the brake {earlier_brakes[0].name}, so it needs the usual room"
-    elif quota > 0:
-        limit = disarm_limit(size, metrics, quota, SystemClock().now().timestamp())
-        if limit == HEADROOM_LIMIT:
-            step += ". The other clients write so much that etcd needs the usual room"
 
-    async def set_late() -> BrakeOutcome:
-        async with connection.kubernetes.api() as api:
-            brake = replace(request.brake(api), after_rescue=True)
-            try:
-                await set_after_rescue(api, brake, SystemClock())
-                confirmed = await is_in_force(api, brake, SystemClock(), CONFIRM_SECONDS)
-            except KubeError as error:
-                command = command_with_kube_flags(
-                    request.api_flags, *shlex.split(request.scope.command)
-                )
-                return not_braked(f"{error}. Run `{command}` now.")
-        if not confirmed:
-            return not_braked(f"the API server does not enforce EtcdBrake {brake.name}.")
-        message = f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.until_rfc3339}."
-        return BrakeOutcome(is_in_force=True, message=message)
+    if brakes_of_earlier_rescues:
+        # A brake has already failed to keep etcd from filling up, so another is not trusted to.
+        name = brakes_of_earlier_rescues[0].name
+        why = f"etcd has filled up under the brake {name}, so it needs the usual room"
+        return _DisarmLimit(HEADROOM_LIMIT, why)
+    if quota <= 0:
+        return _DisarmLimit(HEADROOM_LIMIT)
+    share = disarm_limit(flood_size, metrics, quota, now=SystemClock().now().timestamp())
+    if share == HEADROOM_LIMIT:
+        return _DisarmLimit(share, "The other clients write so much that etcd needs the usual room")
+    return _DisarmLimit(share)
 
-    return LateBrake(limit, set_late), step
+
+async def _set_and_confirm(request: BrakeRequest, connection: ConnectionOptions) -> BrakeOutcome:
+    """Create the brake once NOSPACE is disarmed, and wait until the API server enforces it."""
+    from etcdmaint.protection.brakes.late_brake import BrakeOutcome, not_braked
+
+    async with connection.kubernetes.api() as api:
+        brake = replace(request.brake(api), after_rescue=True)
+        try:
+            await set_after_rescue(api, brake, SystemClock())
+            confirmed = await is_in_force(api, brake, SystemClock(), CONFIRM_SECONDS)
+        except KubeError as error:
+            command = command_with_kube_flags(
+                request.api_flags, *shlex.split(request.scope.command)
+            )
+            return not_braked(f"{error}. Run `{command}` now.")
+    if not confirmed:
+        return not_braked(f"the API server does not enforce EtcdBrake {brake.name}.")
+    message = f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.until_rfc3339}."
+    return BrakeOutcome(is_in_force=True, message=message)

@@ -1,14 +1,12 @@
-"""Lets `rescue --statefulset` outlast Pods that restart, and says how to stop the probes that restart them.
+"""Lets `etcdmaint rescue --statefulset` finish although the kubelet keeps restarting etcd's Pods.
 
-Under NOSPACE, a liveness or startup probe may fail, so that the kubelet restarts each member again and again.
-It waits longer before each restart: the *back-off*. A *cycle* is the longest time for which a member may then
-not answer. `CrashLoop` lengthens the rescue's waits to a cycle, and repeats a part that restarts have ended.
+A rescue makes a full etcd accept writes again: it compacts, defragments each member, and disarms NOSPACE. But
+under NOSPACE, a liveness or startup probe may fail. Each member then runs for a short while, is killed, and
+stays down for up to five minutes in CrashLoopBackOff. With its usual timeouts, the rescue would give up.
 
-`pods.uptime_when_full` is the seconds that a full etcd runs before a probe may restart it, or None if NOSPACE
-fails no probe. `pods.probe_limit` is the seconds without an answer that the liveness probe allows. A *turn* is
-one member's defragmentation.
-
-A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
+`CrashLoop.outlast` therefore waits for a majority, lengthens the rescue's timeouts to one whole cycle of
+back-off and uptime, and tries again if restarts have ended an attempt. Since that is slow, the `advise_*`
+methods tell the user how to relax the probes instead.
 """
 
 from __future__ import annotations
@@ -46,74 +44,44 @@ _TRANSIENT_ENDINGS = (RunOutcome.DEFERRED, RunOutcome.FAILED)
 _T = TypeVar("_T")
 
 
+def _is_transient(error: EtcdError | RunOver) -> bool:
+    """Return whether restarts may have caused this error. `RunOver` ends a pass over the members."""
+    return error.ending in _TRANSIENT_ENDINGS if isinstance(error, RunOver) else error.retryable
+
+
+def _transient_failure_reason(result: object) -> str:
+    """Return the reason of a rescue that restarts may have made fail, or "" for any other result."""
+    if isinstance(result, RescueOutcome) and result.ending in _TRANSIENT_ENDINGS:
+        return result.reason
+    return ""
+
+
 @dataclass(slots=True)
 class CrashLoop:
-    """The Pods of one rescue. Those in `accept_down` are not waited for.
+    """Watches the Pods during one rescue. The members in `accept_down` are not waited for.
 
-    The command passes each *part* of the rescue to `outlast`: first its planning, then its execution. Each poll
-    of the Pods may set `_has_seen_restarts`, which `advise_of_restarts` reads. `_advised` keeps the advice from
-    being printed twice.
+    The command calls `outlast` twice: first for the rescue's preview, and then for its execution.
     """
 
     connection: ConnectionOptions
     pods: EtcdInPods
     accept_down: Collection[str]
     _last_error: str = ""
+    """Why etcd last failed to answer."""
     _has_seen_restarts: bool = False
-    _advised: bool = False
+    """Whether any poll has shown a restart that a probe may have caused."""
+    _has_advised: bool = False
     _earlier_statuses: Sequence[MemberStatus] = ()
-    """The statuses of the members that answered in the previous part of the rescue, such as its planning."""
-
-    async def _with_longer_waits(self, deps: RunDependencies) -> RunDependencies:
-        """Return `deps`, with waits that are as long as a cycle if Pods restart."""
-        if not await self._restarting():
-            return deps
-        cycle = self._cycle
-        presence = deps.presence
-        if self.pods.uptime_when_full and presence is None:
-            # The members may never all run together, so each is defragmented while it runs. Only the disarm of
-            # NOSPACE waits for all.
-            # `presence.last_statuses` has the last status of each member that has answered.
-            presence = MemberPresence(deps.clock, cycle, grace=0.0)
-            presence.last_statuses = {
-                each.header.member_id: each for each in self._earlier_statuses
-            }
-        # These are the waits for a member that has gone, for one that catches up, and between two health
-        # checks.
-        timing = replace(
-            deps.timing,
-            absence_limit=cycle,
-            settle_limit=2 * cycle if self._earlier_statuses else cycle,
-            longest_retry_interval=_POLL_SECONDS,
-        )
-        request = replace(deps.request, wait_limit_seconds=cycle)
-        return replace(deps, timing=timing, request=request, presence=presence)
+    """The statuses of the members that answered in the previous call of `outlast`, that is, in the preview."""
 
     async def outlast(
         self, rescue: Rescue, attempt: Callable[[], Awaitable[_T]], terminal: TerminalRun
     ) -> _T:
-        """Return the result of `attempt`, a part of the rescue. Repeat it if restarts have ended it.
+        """Return the result of `attempt`, a method of `rescue`. Repeat it if restarts have made it fail.
 
-        It is repeated three times at most. The rescue itself waits for a single member that restarts.
+        An attempt can fail by raising, or by returning a failed outcome. When no retry is left or useful, that
+        error or outcome is passed on. A single member that restarts needs no retry: the rescue waits for it.
         """
-
-        async def is_worth_repeating(reason: str, began: float) -> bool:
-            # `would_harm_a_member`: a defragmentation has restarted a member or filled its disk, and another
-            # attempt would do so again.
-            if rescue.would_harm_a_member or terminal.asked_to_stop.is_set():
-                return False
-            has_waited = terminal.clock.monotonic() - began > self._cycle
-            needed_members = len(self.pods.statefulset.pods) - len(self.accept_down)
-            if has_waited and len(rescue.statuses) < needed_members:
-                # A whole cycle has not brought enough members together, and the next has the same order.
-                return False
-            # The first restarts have no back-off, so the members may be back already.
-            return await self._wait_for_majority(terminal) or (
-                reason in RESTART_REASONS
-                and not has_waited
-                and bool(await self._restarting(unready=True))
-            )
-
         await self._wait_for_majority(terminal)
         retries_left = _RETRIES
         while True:
@@ -122,27 +90,70 @@ class CrashLoop:
             try:
                 result = await attempt()
             except (EtcdError, RunOver) as error:
-                is_transient = (
-                    error.ending in _TRANSIENT_ENDINGS
-                    if isinstance(error, RunOver)
-                    else error.retryable
-                )
-                if not (
-                    is_transient and retries_left and await is_worth_repeating(error.reason, began)
-                ):
+                retry = False
+                if retries_left and _is_transient(error):
+                    retry = await self._prepare_retry(rescue, terminal, error.reason, began)
+                if not retry:
                     if error.reason in RESTART_REASONS:
                         self.advise_of_restarts()
                     raise
             else:
-                reason = (
-                    result.reason
-                    if isinstance(result, RescueOutcome) and result.ending in _TRANSIENT_ENDINGS
-                    else ""
-                )
-                if not (reason and retries_left and await is_worth_repeating(reason, began)):
+                retry = False
+                if retries_left and (reason := _transient_failure_reason(result)):
+                    retry = await self._prepare_retry(rescue, terminal, reason, began)
+                if not retry:
                     self._earlier_statuses = rescue.statuses
                     return result
             retries_left -= 1
+
+    async def _prepare_retry(
+        self, rescue: Rescue, terminal: TerminalRun, reason: str, attempt_began: float
+    ) -> bool:
+        """Return whether a failed attempt is worth repeating. If the majority is gone, wait for it first."""
+        if rescue.would_harm_a_member:
+            # A defragmentation has restarted a member or filled its disk, and would do so again.
+            return False
+        if terminal.asked_to_stop.is_set():
+            return False
+        took_whole_cycle = terminal.clock.monotonic() - attempt_began > self._cycle_seconds
+        needed_members = len(self.pods.statefulset.pods) - len(self.accept_down)
+        if took_whole_cycle and len(rescue.statuses) < needed_members:
+            # A whole cycle has not brought enough members together. They restart in the same order in the
+            # next cycle, so that would not either.
+            return False
+        majority_has_returned = await self._wait_for_majority(terminal)
+        if majority_has_returned:
+            return True
+        # The first restarts have no back-off, so the members may be back before we have looked.
+        if reason in RESTART_REASONS and not took_whole_cycle:
+            return bool(await self._poll_restarting_pods(unready=True))
+        return False
+
+    async def _with_longer_waits(self, deps: RunDependencies) -> RunDependencies:
+        """Return the rescue's settings `deps`, with timeouts that cover a cycle if Pods are restarting."""
+        if not await self._poll_restarting_pods():
+            return deps
+        cycle = self._cycle_seconds
+        presence = deps.presence
+        if self._uptime_seconds and presence is None:
+            # The members may never all run together. With a MemberPresence, the rescue remembers each member
+            # that has answered once, and defragments the others while that one is down. Only the disarming of
+            # NOSPACE waits for all.
+            presence = MemberPresence(deps.clock, patience=cycle, grace=0.0)
+            presence.last_statuses = {
+                each.header.member_id: each for each in self._earlier_statuses
+            }
+        timing = replace(
+            deps.timing,
+            # How long to wait for a member that has gone.
+            absence_limit=cycle,
+            # How long to wait for a member to catch up. The execution gets a cycle more than the preview.
+            settle_limit=2 * cycle if self._earlier_statuses else cycle,
+            # Check often, so that little of a member's short uptime is lost.
+            longest_retry_interval=_POLL_SECONDS,
+        )
+        request = replace(deps.request, wait_limit_seconds=cycle)
+        return replace(deps, timing=timing, request=request, presence=presence)
 
     async def _wait_for_majority(self, terminal: TerminalRun) -> bool:
         """Wait up to a cycle if etcd has no majority because Pods restart. Return whether it has waited.
@@ -150,20 +161,20 @@ class CrashLoop:
         Raises ClusterNotHealthy if no majority answers in that time, and StopRequested after Ctrl-C.
         """
         clock = terminal.clock
-        answers = await self._answers()
-        pod_states = await self._restarting(unready=True)
-        # Back-offs drift apart, so the wait can be long. NOSPACE fails the probes of all Pods.
-        if len(pod_states) == len(self.pods.statefulset.pods) and any(
-            pod_state.is_in_restart_backoff for pod_state in pod_states.values()
-        ):
+        need_not_wait = await self._majority_answers_or_never_will()
+        pod_states = await self._poll_restarting_pods(unready=True)
+        # NOSPACE fails the probes of all Pods alike. Their back-offs then drift apart, so the wait can be
+        # long, and the user should learn the alternative now.
+        all_restart = len(pod_states) == len(self.pods.statefulset.pods)
+        if all_restart and any(each.is_in_restart_backoff for each in pod_states.values()):
             self.advise_of_restarts()
-        if answers or not pod_states:
+        if need_not_wait or not pod_states:
             return False
-        limit = rough_duration(self._cycle)
-        deadline = clock.monotonic() + self._cycle
+        limit = rough_duration(self._cycle_seconds)
+        deadline = clock.monotonic() + self._cycle_seconds
         name, state = next(iter(pod_states.items()))
         terminal.say(f"waiting up to {limit} for a majority to start: Pod {name} {state.text}")
-        while not await self._answers():
+        while not await self._majority_answers_or_never_will():
             if clock.monotonic() > deadline:
                 fault = f"no majority has answered within {limit}: {self._last_error}"
                 self.advise_of_restarts()
@@ -172,8 +183,12 @@ class CrashLoop:
                 raise StopRequested("stopped while the Pods restart")
         return True
 
-    async def _answers(self) -> bool:
-        """Return whether a majority answers. Also return True for an error that no wait would end."""
+    async def _majority_answers_or_never_will(self) -> bool:
+        """Try a linearizable read, and return whether there is no point in waiting any longer.
+
+        That is so if the read succeeds, and also after an error that waiting cannot end, such as a failed TLS
+        handshake. The rescue then meets that error itself, and reports it.
+        """
         try:
             async with await self.connection.open() as cluster:
                 timeout = self.connection.command_timeout
@@ -187,29 +202,33 @@ class CrashLoop:
             return has_no_tunnel or isinstance(error, TLSFailed) or not error.retryable
         return True
 
-    async def _restarting(self, *, unready: bool = False) -> dict[str, PodState]:
+    async def _poll_restarting_pods(self, *, unready: bool = False) -> dict[str, PodState]:
         """Return the states of the Pods that restart. `unready` adds those that a probe may soon restart."""
         # A Pod is still Running for a while after a probe has ended its container.
         states = await self.pods.restarting(
-            self.accept_down, unready=unready and bool(self.pods.uptime_when_full)
+            self.accept_down, unready=unready and bool(self._uptime_seconds)
         )
-        # Only restarts that a probe may have caused count.
         self._has_seen_restarts |= any(
             each.restarting and not each.out_of_memory for each in states.values()
         )
         return states
 
     @property
-    def _cycle(self) -> float:
-        """The most seconds for which a member does not answer.
+    def _uptime_seconds(self) -> float | None:
+        """How long a full etcd runs before a probe may restart it. None if NOSPACE fails no probe."""
+        return self.pods.uptime_when_full
 
-        That is its back-off, and then its uptime, in which it answers only if a majority runs too.
+    @property
+    def _cycle_seconds(self) -> float:
+        """The longest time for which a restarting member may give no answer.
+
+        That is its back-off, and then its uptime, because it answers only while a majority runs too.
         """
-        return BACK_OFF + min(self.pods.uptime_when_full or 0.0, BACK_OFF)
+        return BACK_OFF + min(self._uptime_seconds or 0.0, BACK_OFF)
 
     async def recorded_turns(self) -> tuple[PastTurn, ...]:
-        """Read the defragmentations that give the rate of the disk, if a probe limits the rescue's time."""
-        if self.pods.uptime_when_full:
+        """Read how long earlier defragmentations took, for `advise_before`. Skip that if no probe fails."""
+        if self._uptime_seconds:
             with suppress(EtcdmaintError):
                 async with await self.connection.open() as cluster:
                     return await read_turns_for_advice(cluster, SystemClock().now())
@@ -217,20 +236,19 @@ class CrashLoop:
 
     def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[PastTurn]) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""
-        # RESERVE is a safety factor: a prediction of 40 s counts as 60 s.
+        # With the safety factor, a prediction of 40 s counts as 60 s.
         defrag_seconds = [
             DURATION_SAFETY_FACTOR
             * predict(row.member_id, row.db_size_in_use_before or 0, (), recorded).seconds
             for row in rows
         ]
-        uptime = self.pods.uptime_when_full
-        probe_limit = self.pods.probe_limit
-        # Either the whole rescue outlasts the uptime, or one member is blocked for longer than its probe
-        # allows.
-        if uptime and (
-            _CHECK_SECONDS + sum(defrag_seconds) > uptime
-            or any(each > (probe_limit or uptime) for each in defrag_seconds)
-        ):
+        uptime = self._uptime_seconds
+        if not uptime:
+            return
+        rescue_outlasts_uptime = _CHECK_SECONDS + sum(defrag_seconds) > uptime
+        # A member does not answer while it is defragmented, which its liveness probe tolerates only so long.
+        tolerated_seconds = self.pods.probe_limit or uptime
+        if rescue_outlasts_uptime or any(each > tolerated_seconds for each in defrag_seconds):
             self._advise(
                 f"warning: a probe may restart each member {rough_duration(uptime)} after its start. "
                 "That may be too soon for the rescue. Each restart can then add five minutes"
@@ -243,14 +261,14 @@ class CrashLoop:
         """
         if too_long and self.pods.probe_limit:
             self._advise("the liveness probe leaves too little time for a defragmentation")
-        elif self._has_seen_restarts and self.pods.uptime_when_full:
+        elif self._has_seen_restarts and self._uptime_seconds:
             self._advise(
                 "if etcd is full, a probe may restart each member "
-                f"{rough_duration(self.pods.uptime_when_full)} after its start"
+                f"{rough_duration(self._uptime_seconds)} after its start"
             )
 
     def _advise(self, why: str) -> None:
         """Print how to rescue without probes, once in a rescue."""
-        if not self._advised:
-            self._advised = True
+        if not self._has_advised:
+            self._has_advised = True
             advise_rescue_without_probes(why, self.connection, self.pods, self.accept_down)

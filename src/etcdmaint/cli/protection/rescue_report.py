@@ -131,7 +131,7 @@ class RescueResult(CommandResult):
                 # if a row has a reason, such as why its member was skipped.
                 if with_table := not is_brief or any(row.reason for row in state.rows):
                     print_line()
-                run_result.tell_except(notes_to_skip, wide=wide, table=with_table)
+                run_result.print_without_notes(notes_to_skip, wide=wide, table=with_table)
         if self.largest_resources:
             print_line()
             # Redacted names can look the same, and then get a number.

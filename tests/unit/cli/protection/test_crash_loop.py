@@ -70,7 +70,7 @@ def advised(monkeypatch):
         return any(loop.pods.serves(now()))
 
     said = []
-    monkeypatch.setattr(crash_loop.CrashLoop, "_answers", answers)
+    monkeypatch.setattr(crash_loop.CrashLoop, "_majority_answers_or_never_will", answers)
     monkeypatch.setattr(
         crash_loop, "advise_rescue_without_probes", lambda why, *_: said.append(why)
     )
