@@ -8,14 +8,8 @@ from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
 from etcdmaint.cli.storage.etcdctl_output import stored_value
-from etcdmaint.cli.storage.stored_object import (
-    CODES_OF_VALUES,
-    ValueDecoder,
-    input_name,
-    show_decoded,
-    with_decoder,
-    with_value,
-)
+from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, ValueDecoder, show_decoded
+from etcdmaint.cli.storage.value_options import input_name, with_decoder, with_value
 
 _RAW = "raw"
 _HEX = "hex"

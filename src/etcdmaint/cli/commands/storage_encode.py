@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from etcdmaint.cli.options import output_option
-from etcdmaint.cli.storage.stored_object import ValueDecoder, with_decoder, with_value
+from etcdmaint.cli.storage.stored_object import ValueDecoder
+from etcdmaint.cli.storage.value_options import with_decoder, with_value
 from etcdmaint.compression import frame
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import InvalidInput

@@ -22,12 +22,8 @@ from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, EtcdSource
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.file_input import open_database
 from etcdmaint.cli.source.resource_names import resource_named
-from etcdmaint.cli.storage.stored_object import (
-    CODES_OF_VALUES,
-    ValueDecoder,
-    show_decoded,
-    with_decoder,
-)
+from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES, ValueDecoder, show_decoded
+from etcdmaint.cli.storage.value_options import with_decoder
 from etcdmaint.compression.other_keys import only_looks_framed
 from etcdmaint.compression.resources import Location, printable_text
 from etcdmaint.compression.stored_value import ValueContent, examine

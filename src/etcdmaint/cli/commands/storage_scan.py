@@ -114,8 +114,8 @@ def scan(
 
     async def work() -> int:
         from etcdmaint.cli.storage.saved_scan import read_earlier
+        from etcdmaint.cli.storage.scan_counts import ScanCounts, build_report
         from etcdmaint.cli.storage.scan_csv import print_csv
-        from etcdmaint.cli.storage.scan_report import ScanCounts, build_report
         from etcdmaint.storage.scan import ScanProgress
         from etcdmaint.storage.statistics import StorageStatistics, no_rule_for
 

@@ -58,7 +58,7 @@ async def largest_resources(
     Where a scan would take long, they come from a sample, and their `writes` are 0.
     """
     from etcdmaint.cli.source.scanning import ScanOptions, reading_cluster, show_scan_progress
-    from etcdmaint.cli.storage.scan_report import resource_row
+    from etcdmaint.cli.storage.scan_counts import resource_row
     from etcdmaint.etcd.link import RequestPipeline
     from etcdmaint.storage.sampling.live_sample import sample_live
     from etcdmaint.storage.scan import ScanProgress

@@ -1,6 +1,6 @@
 """The parts of the `storage` commands that read, decode and print what etcd stores.
 
-- `storage scan`: begin with `scan_report.py`.
+- `storage scan`: begin with `scan_report.py`. `scan_counts.py` builds that report.
 - `storage get`, `decode` and `encode`: begin with `stored_object.py`. `key_reader.py` reads single keys.
 - `storage export`: begin with `export_reading.py`. `export_output.py` writes the manifests.
 

@@ -1,7 +1,11 @@
-"""Decodes a stored value: what `storage get`, `decode` and `encode` share.
+"""Turns a value from etcd into a readable Kubernetes object, for the `storage` commands.
 
-A value has at most three *layers*: encryption, a compressed frame, and the object. The package `compression`
-recognizes them. The data of a Secret is hidden without --show-secrets, wherever the value comes from.
+A stored value has up to three layers. From the outside in, these are the API server's encryption, etcdmaint's
+compression, and the object itself. A compressed value is called a frame: it begins with a zero byte, and has a
+header with the algorithm and a checksum. `ValueDecoder` removes the layers one by one, and describes each, so
+that a person sees in which layer a value is damaged.
+
+The data of a Secret is hidden without --show-secrets, wherever the value comes from.
 """
 
 from __future__ import annotations
@@ -10,15 +14,10 @@ import contextlib
 import sys
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
-
-import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode, exit_code_for
-from etcdmaint.cli.options import KEY, option, option_group, with_other_help
-from etcdmaint.cli.source.scanning import encryption_config, storage_prefix
 from etcdmaint.compression import frame
 from etcdmaint.compression.other_keys import only_looks_framed
 from etcdmaint.compression.stored_value import (
@@ -28,12 +27,13 @@ from etcdmaint.compression.stored_value import (
     identify,
 )
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, InvalidInput
-from etcdmaint.files import MAX_VALUE_BYTES, decode_utf8, read_whole
 from etcdmaint.objects import decoding
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain, ResourceChain
     from etcdmaint.compression.resources import Keyspace
+
+_SECRETS = ("", "secrets")  # the API group and the resource
 
 CODES_OF_VALUES = (
     "\b\nExit codes besides 0, 1, 2 and 130; of several the lowest:\n"
@@ -60,8 +60,12 @@ class DecodedValue(console.CommandResult):
         """Print the layers as a table, and below them the object in YAML."""
         rows = []
         for layer in self.layers:
-            content, size, *more = layer.items()
-            rows.append([content[1], str(size[1]), " ".join(f"{k}={v}" for k, v in more)])
+            details = " ".join(
+                f"{name}={value}"
+                for name, value in layer.items()
+                if name not in ("content", "size")
+            )
+            rows.append([layer["content"], str(layer["size"]), details])
         console.print_table(
             ["LAYER", "SIZE", "DETAILS"], rows, numbers=frozenset({"SIZE"}), reason="DETAILS"
         )
@@ -99,11 +103,11 @@ class ValueDecoder:
     def layers_of(self, value: bytes, key: bytes, *, keep_frame: bool = False) -> Iterator[bytes]:
         """Yield the value, then the decrypted value, then the decompressed one.
 
+        A step that does not apply is left out, and `keep_frame` leaves out the decompression.
         Raises FrameError and EncryptionError.
         """
         yield value
-        # Another application's value may begin with a zero byte, as a frame does.
-        if key and only_looks_framed(self.keyspace, key, value):
+        if self._is_foreign_binary(value, key):
             return
         if value.startswith(ENCRYPTED_MAGIC):
             chain = self.chain_at(key)
@@ -116,6 +120,13 @@ class ValueDecoder:
         if frame.is_framed(value) and not keep_frame:
             yield frame.decode(value)
 
+    def _is_foreign_binary(self, value: bytes, key: bytes) -> bool:
+        """Whether this is another application's value, which only happens to begin with a zero byte.
+
+        Such a value must not be reported as a damaged frame. That can be told only if the key is known.
+        """
+        return bool(key) and only_looks_framed(self.keyspace, key, value)
+
     def plaintext(self, stored: bytes, key: bytes) -> bytes:
         """Decrypt and decompress a value. Raises FrameError and EncryptionError."""
         *_, value = self.layers_of(stored, key)
@@ -123,22 +134,29 @@ class ValueDecoder:
 
     def decode(self, stored: bytes, key: bytes) -> DecodedValue:
         """Decode all layers of a value. Raises KmsUnavailable."""
-        if key and only_looks_framed(self.keyspace, key, stored):
+        if self._is_foreign_binary(stored, key):
             return DecodedValue([{"content": ValueContent.OPAQUE.value, "size": len(stored)}])
         layers: list[dict[str, Any]] = []
+        innermost = stored
         try:
             for value in self.layers_of(stored, key):
-                layers.append(_layer(value))
+                layers.append(_describe_layer(value))
+                innermost = value
         except (frame.FrameError, DecryptionFailed, EncryptionKeyMissing) as error:
-            return DecodedValue(layers, None, exit_code_for(error), str(error))
-        # `value` is now the innermost layer.
+            return DecodedValue(layers, exit_code=exit_code_for(error), fault=str(error))
+        return self._decode_object(innermost, key, layers)
+
+    def _decode_object(
+        self, value: bytes, key: bytes, layers: list[dict[str, Any]]
+    ) -> DecodedValue:
+        """Parse the innermost of the `layers` as a Kubernetes object, and hide it if it is a Secret."""
         parsed = decoding.decode(value)
         if parsed is None:
             # Neither the key nor the first bytes show that it should be an object, so this is no damage.
             if self.keyspace.resource(key) is None and not value.startswith(PROTOBUF_MAGIC):
                 return DecodedValue(layers)
             fault = "damaged: the value is not a complete Kubernetes object"
-            return DecodedValue(layers, None, ExitCode.CORRUPT, fault)
+            return DecodedValue(layers, exit_code=ExitCode.CORRUPT, fault=fault)
         document = parsed.document
         if self.hides(value, key):
             identity = identify(value)
@@ -149,7 +167,8 @@ class ValueDecoder:
                 "hidden": "--show-secrets shows the data of a Secret",
             }
         if parsed.damaged:
-            return DecodedValue(layers, document, ExitCode.CORRUPT, f"damaged: {parsed.warning}")
+            fault = f"damaged: {parsed.warning}"
+            return DecodedValue(layers, document, exit_code=ExitCode.CORRUPT, fault=fault)
         return DecodedValue(layers, document, warning=parsed.warning)
 
     def print_bytes(self, value: bytes, key: bytes, *, as_hex: bool = False) -> None:
@@ -176,77 +195,20 @@ class ValueDecoder:
             value = frame.decode(value)
         resource = self.keyspace.resource(key)
         identity = identify(value)
-        unsure = resource is None and identity.content in (ValueContent.OPAQUE, ValueContent.FRAME)
-        return resource == ("", "secrets") or identity.is_secret or (unsure and b"Secret" in value)
+        is_unidentified = identity.content in (ValueContent.OPAQUE, ValueContent.FRAME)
+        may_be_damaged_secret = resource is None and is_unidentified and b"Secret" in value
+        return resource == _SECRETS or identity.is_secret or may_be_damaged_secret
 
 
-def _decoder(**values: Any) -> ValueDecoder:
-    decoder = ValueDecoder(**values)
-    if decoder.chain is not None:
-        # Each KMS v1 value takes a call to the plugin, so a scan skips them. These commands decrypt only a few.
-        decoder.chain.reads_kms_v1 = True
-    return decoder
-
-
-with_decoder = option_group(
-    "decoder",
-    _decoder,
-    storage_prefix,
-    with_other_help(
-        encryption_config, "kube-apiserver's --encryption-provider-config, which has the keys."
-    ),
-    option("--show-secrets", "Show the data of Secrets.", is_flag=True),
-    option("--to-terminal", "Write raw bytes even if the output is a terminal.", is_flag=True),
-)
-"""The options that a Decoder is made of."""
-
-
-def input_name(file: str) -> str:
-    """Return what errors call the argument FILE."""
-    return "standard input" if file == "-" else file
-
-
-def _given(file: str, is_hex: bool, etcd_key: bytes) -> tuple[bytes, bytes]:
-    """Read FILE, and return its bytes, decoded from hex if --hex is set, and the key of --etcd-key."""
-    name = input_name(file)
-    data = read_whole(
-        sys.stdin.buffer if file == "-" else Path(file), field=name, max_bytes=MAX_VALUE_BYTES
-    )
-    if not is_hex:
-        return data, etcd_key
-    digits = decode_utf8(data, field=name).replace("\\x", "")
-    try:
-        return bytes.fromhex(digits), etcd_key
-    except ValueError:
-        # Not quoted: it may be a Secret's.
-        raise InvalidInput(name, "must consist of pairs of hex digits") from None
-
-
-with_value = option_group(
-    "given",
-    _given,
-    click.Argument(["file"], default="-", type=click.Path(dir_okay=False)),
-    option("--hex", "FILE contains hex digits.", name="is_hex", is_flag=True),
-    option(
-        "--etcd-key",
-        "The value's key in etcd. Encryption depends on it.",
-        type=KEY,
-        default="",
-        show_default=False,
-    ),
-)
-"""Passes a command the argument `given`: the bytes in FILE, and their key in etcd."""
-
-
-def _layer(value: bytes) -> dict[str, Any]:
-    """Describe a layer; content and size come first."""
+def _describe_layer(value: bytes) -> dict[str, Any]:
+    """Return a layer's `content` and `size`, and whatever else is known about it, as JSON data."""
     details = asdict(identify(value))
     if frame.is_framed(value):
         header = frame.describe(value)
         checksum = header.stored_checksum
-        names = {int(each): each.name.lower() for each in frame.Algorithm}
+        algorithm_names = {int(each): each.name.lower() for each in frame.Algorithm}
         details |= {
-            "algorithm": names.get(header.algorithm or 0, header.algorithm),
+            "algorithm": algorithm_names.get(header.algorithm or 0, header.algorithm),
             "checksum": None if checksum is None else f"{checksum:08x}",
             "intact": header.intact,
             "declared_length": header.declared_length,

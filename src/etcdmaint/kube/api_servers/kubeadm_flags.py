@@ -1,8 +1,12 @@
-"""Works out the flags that an API server has after kubeadm has written its manifest anew.
+"""Predicts which flags the API servers will have after the next `kubeadm upgrade`.
 
-kubeadm writes every entry of apiServer.extraArgs, and its own value of each flag that has no entry.
-kube-apiserver adds up repeated lists of etcd servers, and takes the last value of other flags. Which value is
-last depends on the release of kubeadm: older ones sort them. Patches are files on the hosts, and are not seen.
+An upgrade writes their manifests anew from the ConfigMap kubeadm-config, so a flag that was edited only in a
+manifest is lost. That is dangerous if the flag leads an API server to etcd through etcdmaint's gateway, the
+proxy that compresses values: without it, the API server cannot read what is stored compressed.
+
+kubeadm writes every entry of apiServer.extraArgs, and its own value for each flag that has no entry. This file
+works out the result, and compares it with the running Pods. kubeadm's patches are files on the hosts, and
+cannot be seen from here.
 """
 
 from __future__ import annotations
@@ -21,10 +25,10 @@ from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
 
 KUBEADM_CONFIG: Final = "the ConfigMap kube-system/kubeadm-config"
-_SERVERS: Final = "--etcd-servers"
-ETCD_FLAGS: Final = (_SERVERS, "--etcd-servers-overrides")
-# kubeadm takes the one of the host's address family.
-_LOCAL_ETCD: Final = ("https://127.0.0.1:2379", "https://[::1]:2379")
+_ETCD_SERVERS: Final = "--etcd-servers"
+ETCD_FLAGS: Final = (_ETCD_SERVERS, "--etcd-servers-overrides")
+# kubeadm's default for --etcd-servers is one of these, depending on the host's address family.
+_DEFAULT_ETCD_URLS: Final = ("https://127.0.0.1:2379", "https://[::1]:2379")
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +39,7 @@ class KubeadmSettings:
     """
 
     flags: Mapping[str, str] = field(default_factory=dict)
+    """As kube-apiserver reads them: repeated ETCD_FLAGS are joined by commas, and of others the last counts."""
     mount_paths: tuple[str, ...] = ()
     fault: str = ""
     repeated_flags: frozenset[str] = frozenset()
@@ -56,22 +61,37 @@ async def read_kubeadm_settings(api: KubeApi) -> KubeadmSettings | None:
 def parse_kubeadm_settings(configuration: Mapping[str, Any]) -> KubeadmSettings:
     """Return what a ClusterConfiguration gives the API servers."""
     api_server = configuration.get("apiServer") or {}
-    etcd = configuration.get("etcd") or {}
     extra_args = _extra_args(api_server)
-    etcd_urls = dict(_extra_args(nested_mapping(etcd, "local"))).get("advertise-client-urls")
-    if external := etcd.get("external"):
-        etcd_urls = ",".join(external["endpoints"])
-    # Without an entry `etcd-servers`, kubeadm writes its own value. It does so even with an entry
-    # `etcd_servers`, which kube-apiserver reads as the same flag.
-    if "etcd-servers" not in dict(extra_args) and (etcd_urls or "etcd_servers" in dict(extra_args)):
-        extra_args.insert(0, ("etcd-servers", etcd_urls or _LOCAL_ETCD[0]))
-    words = [f"--{name}={value}" for name, value in dict.fromkeys(extra_args)]
+    if etcd_servers := _etcd_servers_added_by_kubeadm(configuration, dict(extra_args)):
+        extra_args.insert(0, ("etcd-servers", etcd_servers))
+    distinct_args = dict.fromkeys(extra_args)
+    words = [f"--{name}={value}" for name, value in distinct_args]
     names = [name for name, _, _ in flag_spans(words)]
     return KubeadmSettings(
-        parse_flags(words),
-        tuple(str(volume["mountPath"]) for volume in api_server.get("extraVolumes") or ()),
+        flags=parse_flags(words),
+        mount_paths=tuple(str(each["mountPath"]) for each in api_server.get("extraVolumes") or ()),
         repeated_flags=frozenset(name for name in names if names.count(name) > 1),
     )
+
+
+def _etcd_servers_added_by_kubeadm(
+    configuration: Mapping[str, Any], extra_arg_names: Collection[str]
+) -> str:
+    """Return the --etcd-servers that kubeadm writes by itself; "" if it writes none that matters."""
+    etcd = configuration.get("etcd") or {}
+    configured_urls = dict(_extra_args(nested_mapping(etcd, "local"))).get("advertise-client-urls")
+    if external := etcd.get("external"):
+        configured_urls = ",".join(external["endpoints"])
+    if "etcd-servers" in extra_arg_names:
+        return ""  # The entry replaces kubeadm's value.
+    if configured_urls:
+        return configured_urls
+    # kube-apiserver reads an underscore as a dash, but kubeadm does not. So it writes its default in addition
+    # to this entry, and the API server uses both.
+    if "etcd_servers" in extra_arg_names:
+        return _DEFAULT_ETCD_URLS[0]
+    # The default alone is left out, because comparisons treat it like an absent flag.
+    return ""
 
 
 def _extra_args(component: Mapping[str, Any]) -> list[tuple[str, str]]:
@@ -89,8 +109,12 @@ def describe_upgrade_flag_change(
     removed: list[str] = []
     for flag in flags:
         upgraded = settings.flags.get(flag, "")
-        values = {each.get(flag, "") for each in running}
-        differing = sorted(now for now in values if _meaning(flag, now) != _meaning(flag, upgraded))
+        running_values = {each.get(flag, "") for each in running}
+        differing = sorted(
+            value
+            for value in running_values
+            if _comparable(flag, value) != _comparable(flag, upgraded)
+        )
         # A repeated flag is harmless only if its values add up, in any order, to what the API servers run with.
         if flag in settings.repeated_flags and (
             differing or not running or _depends_on_order(flag, upgraded)
@@ -114,20 +138,33 @@ def describe_upgrade_flag_change(
     )
 
 
-def _meaning(flag: str, value: str) -> dict[str, str]:
+def _comparable(flag: str, value: str) -> dict[str, str]:
     """Return a flag's value in a form for comparison, in which the order of a list does not matter.
 
-    The last override of a resource counts. kubeadm's default, the local etcd, equals an absent flag.
+    Any value is split at its commas, so "a,b" gives {"a": "", "b": ""}. An item of --etcd-servers-overrides is
+    RESOURCE#SERVERS, and the last one for a resource counts, so "/events#a,/events#b" gives {"/events": "b"}.
+    kubeadm's default for --etcd-servers gives {}, as an absent flag does.
     """
-    if flag == _SERVERS and value in _LOCAL_ETCD:
+    if flag == _ETCD_SERVERS and value in _DEFAULT_ETCD_URLS:
         return {}
-    # An override is RESOURCE#SERVERS. A plain server has no `#`, and becomes a key without a value.
-    return dict(each.partition("#")[::2] for each in value.split(",") if each)
+    items = {}
+    for item in filter(None, value.split(",")):
+        name, _, servers = item.partition("#")
+        items[name] = servers
+    return items
 
 
-def _depends_on_order(flag: str, value: str) -> bool:
-    """Whether the effect of a repeated flag depends on the order of its values."""
-    return flag not in ETCD_FLAGS or len(_meaning(flag, value)) < len(set(value.split(",")))
+def _depends_on_order(flag: str, joined_value: str) -> bool:
+    """Whether the effect of a repeated flag depends on the order of its values.
+
+    That order cannot be predicted, because older releases of kubeadm sort the values.
+    """
+    if flag not in ETCD_FLAGS:
+        return True  # Only the last value counts.
+    # The values add up, unless one is lost, as when two different overrides name the same resource.
+    written_items = set(joined_value.split(","))
+    effective_items = _comparable(flag, joined_value)
+    return len(effective_items) < len(written_items)
 
 
 def why_upgrade_bypasses_gateways(
@@ -135,11 +172,12 @@ def why_upgrade_bypasses_gateways(
 ) -> str:
     """Return why the next `kubeadm upgrade` may connect API servers to etcd without the gateways, or "".
 
-    A *gateway* is the proxy that compresses between an API server and etcd. Only the present etcd flags are
-    proven to lead through a gateway, so kubeadm must write the same. The API servers at the addresses `direct`
-    already use no gateway, so their flags may change.
+    Only the present etcd flags are proven to lead through a gateway, so kubeadm must write the same. The API
+    servers at the addresses `direct` already use no gateway, so their flags may change.
     """
-    if settings is None or settings.fault:
-        return settings.fault if settings else ""
-    proven = (pod for pod in pods if pod.host not in hosts_without_ports(direct))
-    return describe_upgrade_flag_change(settings, proven, ETCD_FLAGS)
+    if settings is None:
+        return ""
+    if settings.fault:
+        return settings.fault
+    pods_with_gateway = (pod for pod in pods if pod.host not in hosts_without_ports(direct))
+    return describe_upgrade_flag_change(settings, pods_with_gateway, ETCD_FLAGS)

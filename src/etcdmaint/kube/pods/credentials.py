@@ -1,7 +1,11 @@
-"""Finds the CA, a client certificate and root's password among what a Pod mounts. They stay in memory.
+"""Finds the credentials for an etcd that runs in Pods: the CA, a client certificate and root's password.
 
-Of an `EtcdPod`, `settings` has etcd's flags, `variables` the environment, and `variable_sources` the Secret or
-ConfigMap key that a variable comes from. `key_mounted_at` returns the key that is mounted at a path.
+A person should not have to copy these out of Secrets by hand. So whatever was not given by a flag is found by
+following the paths in etcd's flags and variables to the Secrets and ConfigMaps that the Pod mounts. The values
+stay in memory.
+
+The name by which a member is reached may be missing from its certificate. `name_to_verify` then chooses a name
+from the certificate, so that TLS verification can stay on.
 """
 
 from __future__ import annotations
@@ -23,14 +27,18 @@ from etcdmaint.kube.pods.pod import EtcdPod
 from etcdmaint.kube.pods.reader import KeyRef, NamespaceReader
 from etcdmaint.kube.resources import SECRETS
 
-_PASSWORD = "ETCD_ROOT_PASSWORD"  # noqa: S105  # a variable's name
-_FOR_CLIENTS = {ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE}
-_NAME_PAIR = "Name a Secret with a client certificate in --client-secret"
-_GIVE_PAIR = f"{_NAME_PAIR}, or give --cert and --key"
-# OpenSSL expands only such wildcards, and takes others by the letter. gRPC expands more.
-_WILDCARD = re.compile(r"\*(\.(?!-)[a-z\d-]+(?<!-)){2,}")
-_VERIFIABLE = re.compile(r"(\*\.)?[^.*]{1,63}(\.[^.*]{1,63})*")
-_ADDRESS = re.compile(r"[\d.]+\d|.*:.*")
+_PASSWORD_VARIABLE = "ETCD_ROOT_PASSWORD"  # noqa: S105  # a variable's name
+_CLIENT_USAGES = {ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE}
+_CLIENT_CERT_ADVICE = "Name a Secret with a client certificate in --client-secret"
+_CLIENT_CERT_ADVICE_WITH_FILES = f"{_CLIENT_CERT_ADVICE}, or give --cert and --key"
+# A name such as `etcd.db.svc` or `*.db.svc`: labels of 1 to 63 characters, and a star only as the first label.
+_WELL_FORMED_NAME = re.compile(r"(\*\.)?[^.*]{1,63}(\.[^.*]{1,63})*")
+# The wildcards that OpenSSL expands: a star and at least two labels, none with a dash at either end. So
+# `*.db.svc` is one, but OpenSSL takes `*.svc` literally. gRPC expands more.
+_OPENSSL_WILDCARD = re.compile(r"\*(\.(?!-)[a-z\d-]+(?<!-)){2,}")
+_FIRST_LABEL = re.compile(r"^[a-z\d-]+")
+# Digits and dots (IPv4), or anything with a colon (IPv6).
+_LOOKS_LIKE_IP_ADDRESS = re.compile(r"[\d.]+\d|.*:.*")
 _Extension = TypeVar("_Extension", bound=x509.ExtensionType)
 
 
@@ -58,15 +66,20 @@ class PodCredentials:
     async def find_login(self, reader: NamespaceReader, pod: EtcdPod) -> Login | None:
         """Return the login, or None without a password. Unless one is set, read root's from the Pod."""
         if self.password is None:
-            ref = await pod.key_mounted_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
+            ref = await pod.key_mounted_at(
+                reader, pod.variables.get(f"{_PASSWORD_VARIABLE}_FILE", "")
+            )
             # In this order: the file that ETCD_ROOT_PASSWORD_FILE names, the key that ETCD_ROOT_PASSWORD comes
             # from, and that variable's literal value.
-            if ref := ref or pod.variable_sources.get(_PASSWORD):
+            ref = ref or pod.variable_sources.get(_PASSWORD_VARIABLE)
+            if ref:
                 if ref.optional and ref.key not in await reader.data(ref.resource, ref.name):
                     return None
                 self.password = Credential(ref, (await reader.value(ref)).rstrip(b"\r\n"))
-            elif text := pod.variables.get(_PASSWORD):
-                self.password = Credential(f"the Pod's variable {_PASSWORD}", text.encode())
+            elif text := pod.variables.get(_PASSWORD_VARIABLE):
+                self.password = Credential(
+                    f"the Pod's variable {_PASSWORD_VARIABLE}", text.encode()
+                )
             else:
                 return None
         return Login(self.user, self.password.value.decode(errors="replace"))
@@ -83,59 +96,62 @@ class PodCredentials:
                 "etcd runs with --auto-tls. Each member signs its own certificate, which no CA can verify. "
                 "Give etcd certificates of a CA, or use etcdctl with --insecure-skip-tls-verify"
             )
+        needs_certificate = pod.is_on("client-cert-auth") or pod.settings.get("trusted-ca-file")
         if client_secret:
             self.client_cert_and_key = await _named_pair(reader, client_secret)
-        elif not self.client_cert_and_key and (
-            pod.is_on("client-cert-auth") or pod.settings.get("trusted-ca-file")
-        ):
+        elif not self.client_cert_and_key and needs_certificate:
             self.client_cert_and_key = await _mounted_pair(reader, pod)
         self.ca = self.ca or await _find_ca(reader, pod, client_secret)
-        # `validate` names the faulty field. `parts` leads from that name to the credential, for its source.
-        parts = dict(
-            zip(
-                ("ca", "certificate", "key"),
-                (self.ca, *(self.client_cert_and_key or ())),
-                strict=False,
-            )
-        )
-        certificate, key = (
-            (each.value for each in self.client_cert_and_key)
-            if self.client_cert_and_key
-            else (None, None)
-        )
-        tls = Tls(self.ca.value, certificate, key)
+        # `Tls.validate` names the faulty field, but a person needs to know where its value came from.
+        sources = {"ca": self.ca.source}
+        if self.client_cert_and_key:
+            certificate, key = self.client_cert_and_key
+            sources |= {"certificate": certificate.source, "key": key.source}
+            tls = Tls(self.ca.value, certificate.value, key.value)
+        else:
+            tls = Tls(self.ca.value)
         try:
             tls.validate()
         except InvalidInput as error:
-            raise CredentialsUnavailable(f"{parts[error.field].source}: {error.fault}") from None
+            raise CredentialsUnavailable(f"{sources[error.field]}: {error.fault}") from None
         return tls
 
 
 async def server_certificate_names(reader: NamespaceReader, pod: EtcdPod) -> list[str]:
-    """Return the names in the server's certificate; none if it cannot be read."""
+    """Return the DNS names and IP addresses in the server's certificate; [] if it cannot be read.
+
+    Some certificates list an IP address as a DNS name, which gRPC accepts, but Python's ssl does not. Such an
+    entry is returned with a final dot, as in `10.0.0.1.`, so that `name_to_verify` takes it only as a last
+    resort.
+    """
     chain = await _server_chain(reader, pod)
     names = _extension(chain[0], x509.SubjectAlternativeName) if chain else None
     if names is None:
         return []
-    hosts = (each.lower() for each in names.get_values_for_type(x509.DNSName))
-    addresses = map(str, names.get_values_for_type(x509.IPAddress))
-    # Only gRPC accepts an address that is entered as a DNS name. A final dot marks such an entry.
-    return [*(f"{each}." if _ADDRESS.fullmatch(each) else each for each in hosts), *addresses]
+    dns_names = [name.lower() for name in names.get_values_for_type(x509.DNSName)]
+    marked = [f"{name}." if _LOOKS_LIKE_IP_ADDRESS.fullmatch(name) else name for name in dns_names]
+    return marked + [str(address) for address in names.get_values_for_type(x509.IPAddress)]
 
 
 def name_to_verify(host: str, certified: Sequence[str]) -> str:
-    """Return a name that both gRPC and Python's ssl find in the certificate, if possible the host.
+    """Return the name to check the server's certificate against: `host` if that works, or else another.
 
-    `certified` is the result of `server_certificate_names`. Any label matches a wildcard, so `*.db.svc` gives
-    `etcd.db.svc`.
+    `certified` is the result of `server_certificate_names`. etcd's API is called with gRPC, but HTTPS requests
+    use Python's ssl, which is OpenSSL. So the name should be one that both accept, and OpenSSL is stricter.
     """
-    names = list(filter(_VERIFIABLE.fullmatch, certified)) or certified
-    wildcards = set(filter(_WILDCARD.fullmatch, names))
-    if not names or host in names or re.sub(r"^[a-z\d-]+", "*", host) in wildcards:
+    # Malformed names, including those with a final dot, are used only if there is no other.
+    names = [name for name in certified if _WELL_FORMED_NAME.fullmatch(name)] or certified
+    wildcards = [name for name in names if _OPENSSL_WILDCARD.fullmatch(name)]
+    wildcard_for_host = _FIRST_LABEL.sub("*", host)
+    if not names or host in names or wildcard_for_host in wildcards:
         return host
-    # Prefer a name without a wildcard, then a wildcard that OpenSSL expands, then the longest name.
-    best = min(names, key=lambda name: ("*" in name, name not in wildcards, -len(name)))
-    return best.replace("*", "etcd") if best in wildcards else best.removesuffix(".")
+    if plain_names := [name for name in names if "*" not in name]:
+        return max(plain_names, key=len).removesuffix(".")
+    if wildcards:
+        # Any label matches the star, so `*.db.svc` gives `etcd.db.svc`.
+        return max(wildcards, key=len).replace("*", "etcd")
+    # OpenSSL expands none of the wildcards, so only the very same text matches.
+    return max(names, key=len).removesuffix(".")
 
 
 async def _find_ca(reader: NamespaceReader, pod: EtcdPod, client_secret: str | None) -> Credential:
@@ -153,7 +169,8 @@ async def _find_ca(reader: NamespaceReader, pod: EtcdPod, client_secret: str | N
         next_to_certificate,
     )
     refs = [await pod.key_mounted_at(reader, path) for path in paths]
-    refs += [KeyRef(SECRETS, client_secret, "ca.crt")] if client_secret else []
+    if client_secret:
+        refs.append(KeyRef(SECRETS, client_secret, "ca.crt"))
     issuers = {each.issuer for each in await _server_chain(reader, pod)}
     fault = f"Pod {pod.name} names no Secret or ConfigMap with the CA that signs etcd's certificate"
     for ref in filter(None, refs):
@@ -179,10 +196,14 @@ async def _mounted_pair(reader: NamespaceReader, pod: EtcdPod) -> tuple[Credenti
     ):
         certificate, key = [await pod.key_mounted_at(reader, path) for path in paths]
         if certificate and key:
-            if not (why := _why_no_client_certificate(pem := await reader.value(certificate))):
+            pem = await reader.value(certificate)
+            why = _why_no_client_certificate(pem)
+            if not why:
                 return Credential(certificate, pem), Credential(key, await reader.value(key))
             fault = f"{certificate} {why}"
-    raise CredentialsUnavailable(f"etcd asks for a client certificate, and {fault}. {_GIVE_PAIR}")
+    raise CredentialsUnavailable(
+        f"etcd asks for a client certificate, and {fault}. {_CLIENT_CERT_ADVICE_WITH_FILES}"
+    )
 
 
 async def _named_pair(reader: NamespaceReader, name: str) -> tuple[Credential, Credential]:
@@ -196,7 +217,7 @@ async def _named_pair(reader: NamespaceReader, name: str) -> tuple[Credential, C
     refs = [KeyRef(SECRETS, name, each) for each in names]
     certificate, key = [Credential(ref, await reader.value(ref)) for ref in refs]
     if why := _why_no_client_certificate(certificate.value):
-        raise CredentialsUnavailable(f"{certificate.source} {why}. {_NAME_PAIR}")
+        raise CredentialsUnavailable(f"{certificate.source} {why}. {_CLIENT_CERT_ADVICE}")
     return certificate, key
 
 
@@ -207,7 +228,7 @@ def _why_no_client_certificate(pem: bytes) -> str:
     if (constraints := _extension(chain[0], x509.BasicConstraints)) and constraints.ca:
         return "is a CA, whose key is not used"
     usages = _extension(chain[0], x509.ExtendedKeyUsage)
-    return "is not issued for clients" if usages and _FOR_CLIENTS.isdisjoint(usages) else ""
+    return "is not issued for clients" if usages and _CLIENT_USAGES.isdisjoint(usages) else ""
 
 
 async def _server_chain(reader: NamespaceReader, pod: EtcdPod) -> list[x509.Certificate]:

@@ -1,12 +1,15 @@
-"""Reads etcd's settings from a Pod, and follows their paths to what is mounted there.
+"""Works out from a Pod's spec how its etcd is configured, and which Secrets hold the files that etcd uses.
 
-It reads flags and variables, and no configuration file.
+To connect to an etcd in a Pod, one needs its ports and certificates. etcd takes these from flags and from
+ETCD_* variables, which may refer to other variables, ConfigMaps and Secrets. So this file imitates how the
+kubelet builds a container's environment and mounts its volumes. It cannot read a configuration file.
 """
 
 from __future__ import annotations
 
 import posixpath
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
@@ -17,11 +20,12 @@ from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.pods.reader import KeyRef, NamespaceReader
 from etcdmaint.kube.resources import CONFIG_MAPS, SECRETS
 
-_SOURCES = (("secret", SECRETS), ("configMap", CONFIG_MAPS))
+_SOURCE_KINDS = (("secret", SECRETS), ("configMap", CONFIG_MAPS))
 # The kubelet expands `$(NAME)`, and `$$` to `$`. A shell expands `${NAME}` and `$NAME`.
 _KUBELETS_VARIABLE = re.compile(r"\$\(([\w.-]+)\)|\$(\$)")
 _SHELLS_VARIABLE = re.compile(r"\$\{(\w+)\}|\$(\w+)")
-# The host may be a variable that only the running container knows.
+# Finds the scheme, host and port of each URL in a list. The host may be a variable that only the running
+# container knows, so a strict parser would not do.
 _URL = re.compile(r"(https?)://\[?([^,\s]*?)\]?:(\d{1,5})/?(?=[,;\s]|$)")
 
 
@@ -29,6 +33,7 @@ def etcd_container(pod: Json) -> Json:
     """Return the container that runs etcd, by its name, port, command or image; empty if none does."""
 
     def signs(container: Json) -> tuple[bool, ...]:
+        # Tuples compare from the left, so an earlier sign outweighs all later ones.
         return (
             container.get("name") == "etcd",
             any(each.get("containerPort") == DEFAULT_PORT for each in container.get("ports") or ()),
@@ -41,18 +46,17 @@ def etcd_container(pod: Json) -> Json:
 
 @dataclass(slots=True, repr=False)
 class EtcdPod:
-    """An etcd Pod, with the settings that its environment variables and flags give etcd.
-
-    `obj` is the Pod itself. `settings` is keyed by etcd's flag names, without the leading dashes.
-    `variable_sources` gives the Secret or ConfigMap key that a variable comes from. `unread_settings_reasons`
-    has the reasons why settings may be missing.
-    """
+    """An etcd Pod, with the settings that its environment variables and flags give etcd. See `read`."""
 
     obj: Json
     variables: dict[str, str] = field(default_factory=dict)
+    """The container's environment, as far as the values are known."""
     variable_sources: dict[str, KeyRef] = field(default_factory=dict)
+    """The Secret or ConfigMap key that a variable comes from. Its value need not be in `variables`."""
     settings: dict[str, str] = field(default_factory=dict)
+    """By the names of etcd's flags, without the leading dashes."""
     unread_settings_reasons: list[str] = field(default_factory=list)
+    """Why settings may be missing."""
 
     @property
     def name(self) -> str:
@@ -67,12 +71,11 @@ class EtcdPod:
 
     @property
     def forwardable_endpoint(self) -> Endpoint | None:
-        """Where etcd listens for a forwarded connection; None if not on the loopback address."""
+        """Where a port-forward reaches etcd; None if etcd does not listen on the Pod's loopback address."""
         if urls := self.urls("listen-client-urls"):
             # Prefer a URL that listens on all addresses, and then one with TLS.
             urls.sort(key=lambda each: (not each.is_unspecified, not each.secure))
-            # A host that is empty or has an unexpanded variable may be local, so it is tried too.
-            return next((each for each in urls if each.is_local or "$" in (each.host or "$")), None)
+            return next(filter(_may_be_local, urls), None)
         ports = etcd_container(self.obj).get("ports") or ()
         named = (each["containerPort"] for each in ports if "client" in each.get("name", ""))
         return Endpoint("localhost", next(named, DEFAULT_PORT), "cert-file" in self.settings)
@@ -93,42 +96,31 @@ class EtcdPod:
             posixpath.normpath(posixpath.join(container.get("workingDir", ""), path))
         )
         mounts = [
-            m for m in container.get("volumeMounts") or () if file.is_relative_to(m["mountPath"])
+            each
+            for each in container.get("volumeMounts") or ()
+            if file.is_relative_to(each["mountPath"])
         ]
         if not (path and mounts):
             return {}, ""
         mount = max(mounts, key=lambda each: len(PurePosixPath(each["mountPath"]).parts))
-        below = mount.get("subPath") or self._expand(mount.get("subPathExpr", ""))
+        subpath = mount.get("subPath") or self._expand(mount.get("subPathExpr", ""))
         volumes = {each["name"]: each for each in self.obj["spec"].get("volumes") or ()}
-        return volumes.get(mount["name"], {}), str(below / file.relative_to(mount["mountPath"]))
+        return volumes.get(mount["name"], {}), str(subpath / file.relative_to(mount["mountPath"]))
 
     async def key_mounted_at(self, reader: NamespaceReader, path: str) -> KeyRef | None:
         """Return the key of a Secret or a ConfigMap that would be mounted at a path."""
-        volume, inner = self.volume_and_subpath(path)
-        refs = []
-        for source in nested_mapping(volume, "projected").get("sources") or (volume,):
-            for kind, resource in _SOURCES:
-                if reference := nested_mapping(source, kind):
-                    keys = {
-                        posixpath.normpath(i["path"]): i["key"]
-                        for i in reference.get("items") or ()
-                    }
-                    # With `items`, only the listed keys are mounted, at their paths. Otherwise a file's name is
-                    # its key.
-                    if key := keys.get(inner) if keys else inner:
-                        refs.append(
-                            KeyRef(
-                                resource,
-                                reference.get("secretName") or reference["name"],
-                                key,
-                                bool(reference.get("optional")),
-                            )
-                        )
-        # In a projected volume, a later source replaces the files of an earlier one. Take the last that has the
-        # key.
-        while refs[1:] and refs[-1].key not in await reader.data(refs[-1].resource, refs[-1].name):
-            refs.pop()
-        return refs[-1] if refs else None
+        volume, subpath = self.volume_and_subpath(path)
+        sources = nested_mapping(volume, "projected").get("sources") or (volume,)
+        candidates = [ref for source in sources for ref in _keys_for_file(source, subpath)]
+        if not candidates:
+            return None
+        # In a projected volume, a later source replaces the files of an earlier one. So take the last that
+        # really has the key. The first is the fallback, and need not be read.
+        first, *later = candidates
+        for ref in reversed(later):
+            if ref.key in await reader.data(ref.resource, ref.name):
+                return ref
+        return first
 
     @classmethod
     async def read(cls, reader: NamespaceReader, obj: Json) -> EtcdPod:
@@ -138,13 +130,17 @@ class EtcdPod:
         pod.variables["HOSTNAME"] = pod.name
         for entry in (*(container.get("envFrom") or ()), *(container.get("env") or ())):
             try:
-                # Only an entry of `env` has a name.
-                await (pod._add_env if "name" in entry else pod._add_env_from)(reader, entry)
+                if "name" in entry:  # Only an entry of `env` has a name.
+                    await pod._add_env(reader, entry)
+                else:
+                    await pod._add_env_from(reader, entry)
             except Forbidden as error:
                 pod.unread_settings_reasons.append(str(error))
         for name, value in pod.variables.items():
             if name.startswith("ETCD_") and value:
                 pod.settings[name.removeprefix("ETCD_").lower().replace("_", "-")] = value
+        # The container is known to run etcd. Under that name, its flags are found even if the program is the
+        # image's entrypoint.
         env = [{"name": name, "value": value} for name, value in pod.variables.items()]
         flags = program_flags({**container, "name": "etcd", "env": env}, "etcd") or {}
         pod.settings |= {flag[2:]: pod._expand(v, _SHELLS_VARIABLE) for flag, v in flags.items()}
@@ -155,7 +151,7 @@ class EtcdPod:
 
     async def _add_env_from(self, reader: NamespaceReader, entry: Json) -> None:
         """Add a variable for each key of the Secret or ConfigMap in one `envFrom` entry."""
-        for kind, resource in _SOURCES:
+        for kind, resource in _SOURCE_KINDS:
             if source := nested_mapping(entry, f"{kind}Ref").get("name"):
                 for key, value in (await reader.data(resource, source)).items():
                     name = entry.get("prefix", "") + key
@@ -163,31 +159,64 @@ class EtcdPod:
                     self.variable_sources[name] = KeyRef(resource, source, key)
 
     async def _add_env(self, reader: NamespaceReader, entry: Json) -> None:
-        """Add the variable of one `env` entry, which replaces an earlier one of its name."""
+        """Add the variable of one `env` entry, which replaces an earlier one of its name.
+
+        For a `secretKeyRef`, only the source is noted, so that the Secret is read only if it is needed.
+        """
         name = entry["name"]
-        source = nested_mapping(entry, "valueFrom")
-        value = None if source else self._expand(entry.get("value") or "")
+        literal = entry.get("value") or ""
+        value_from = nested_mapping(entry, "valueFrom")
+        # Expand first, because the text may refer to the variable that it replaces.
+        value = None if value_from else self._expand(literal)
         self.variable_sources.pop(name, None)
         self.variables.pop(name, None)
-        # A value that is only `$(OTHER)` has the origin of that variable.
-        alias = _KUBELETS_VARIABLE.fullmatch(entry.get("value") or "")
-        if alias and alias[1] in self.variable_sources:
-            self.variable_sources[name] = self.variable_sources[alias[1]]
-        elif ref := source.get("secretKeyRef"):  # It is read only if it is needed.
+        if aliased_source := self._source_of_alias(literal):
+            self.variable_sources[name] = aliased_source
+        elif ref := value_from.get("secretKeyRef"):
             self.variable_sources[name] = KeyRef(
-                SECRETS, ref["name"], ref["key"], bool(ref.get("optional"))
+                SECRETS, ref["name"], ref["key"], optional=bool(ref.get("optional"))
             )
-        elif ref := source.get("configMapKeyRef"):
+        elif ref := value_from.get("configMapKeyRef"):
             value = (await reader.data(CONFIG_MAPS, ref["name"])).get(ref["key"], b"").decode()
-        elif ref := source.get("fieldRef"):
-            # A path is like `metadata.name` or `metadata.labels['app']`.
-            path, _, key = ref["fieldPath"].removesuffix("']").partition("['")
-            *parts, last = filter(None, (*path.split("."), key))
-            value = nested_mapping(self.obj, *parts).get(last)
-        if isinstance(value, str):
+        elif ref := value_from.get("fieldRef"):
+            value = self._field_value(ref["fieldPath"])
+        if value is not None:
             self.variables[name] = value
+
+    def _source_of_alias(self, text: str) -> KeyRef | None:
+        """If the text is nothing but `$(OTHER)`, return the key that the variable OTHER comes from."""
+        alias = _KUBELETS_VARIABLE.fullmatch(text)
+        return self.variable_sources.get(alias[1]) if alias else None
+
+    def _field_value(self, field_path: str) -> str | None:
+        """Return the Pod's text at a path such as `metadata.name` or `metadata.labels['app']`, if any."""
+        dotted_path, _, key = field_path.removesuffix("']").partition("['")
+        *parents, last = filter(None, (*dotted_path.split("."), key))
+        value = nested_mapping(self.obj, *parents).get(last)
+        return value if isinstance(value, str) else None
 
     def _expand(self, text: str, form: re.Pattern[str] = _KUBELETS_VARIABLE) -> str:
         """Replace the references to known variables in a text, and leave the others as they are."""
         values = {**self.variables, "$": "$"}
         return form.sub(lambda match: values.get(match[1] or match[2], match[0]), text)
+
+
+def _may_be_local(url: Endpoint) -> bool:
+    """Whether a listener at this URL may accept connections on the loopback address."""
+    has_unexpanded_variable = "$" in url.host
+    return url.is_local or not url.host or has_unexpanded_variable
+
+
+def _keys_for_file(source: Json, subpath: str) -> Iterator[KeyRef]:
+    """Yield the key that would give the file at `subpath`, if this volume source is a Secret or ConfigMap."""
+    for kind, resource in _SOURCE_KINDS:
+        reference = nested_mapping(source, kind)
+        if not reference:
+            continue
+        # With `items`, only the listed keys are mounted, at their paths. Otherwise a file's name is its key.
+        items = reference.get("items") or ()
+        key_by_path = {posixpath.normpath(item["path"]): item["key"] for item in items}
+        key = key_by_path.get(subpath) if key_by_path else subpath
+        if key:
+            name = reference.get("secretName") or reference["name"]
+            yield KeyRef(resource, name, key, optional=bool(reference.get("optional")))

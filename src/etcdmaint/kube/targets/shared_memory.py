@@ -1,0 +1,153 @@
+"""Keeps what was learned about each etcd between two lookups of its EtcdConnection or EtcdCluster.
+
+Each lookup builds a new `Target`, the addresses and credentials of an etcd. If each began from nothing, it
+would take any etcd at those addresses for the right one. So all Targets of one Kubernetes object get the same
+mutable records, which their connections update in place. The object's status has a copy that survives a
+restart. That alone would not do, because the status cannot be written while Kubernetes' own etcd is full.
+
+The records are held weakly, so one disappears as soon as nothing uses it. They are found by the object's UID,
+so nothing passes to a later object of the same name.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import NamedTuple
+from weakref import WeakValueDictionary
+
+from etcdmaint.api.conditions import find_condition
+from etcdmaint.api.connection import (
+    ETCD_CONNECTIONS,
+    ConnectionCondition,
+    EtcdConnectionSpec,
+    EtcdConnectionStatus,
+)
+from etcdmaint.api.metadata import generation_of
+from etcdmaint.api.names import Resource
+from etcdmaint.clock import Clock
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.known_cluster import Fingerprint, KnownCluster
+from etcdmaint.etcd.transport.cluster_memory import ClusterMemory, ReadableMetrics
+from etcdmaint.etcd.transport.last_seen import LastSeenMembers, addresses_of
+from etcdmaint.etcd.types import Member
+from etcdmaint.kube.client import Json, KubeApi
+from etcdmaint.kube.resources import ETCD_CLUSTERS
+from etcdmaint.kube.targets import fingerprints, host_status
+from etcdmaint.kube.targets.pod_hosts import PodHosts
+from etcdmaint.storage.kube_system import read_digest
+
+
+class _ConnectionKey(NamedTuple):
+    """Identifies an EtcdConnection. A person who edits its endpoints may mean another etcd, so they count."""
+
+    uid: str
+    seeds: tuple[Endpoint, ...]
+    """The parsed spec.endpoints."""
+
+
+class SharedMemory:
+    """Hands out the records that the Targets of one object share, brought up to date from that object."""
+
+    def __init__(self) -> None:
+        self._connection_memories = WeakValueDictionary[_ConnectionKey, ClusterMemory]()
+        self._connection_pods = WeakValueDictionary[_ConnectionKey, PodHosts]()
+        # An EtcdCluster's endpoints change with its members, so it is identified by its UID alone.
+        self._known_clusters = WeakValueDictionary[str, KnownCluster]()
+        self._cluster_pods = WeakValueDictionary[str, PodHosts]()
+        # Where each member serves /metrics does not depend on the endpoints, so both kinds use the UID.
+        self._metrics_endpoints = WeakValueDictionary[str, ReadableMetrics]()
+
+    def connection_memory(
+        self,
+        obj: Json,
+        spec: EtcdConnectionSpec,
+        status: EtcdConnectionStatus,
+        seeds: tuple[Endpoint, ...],
+        prefix: str,
+    ) -> ClusterMemory:
+        """Return which etcd an EtcdConnection means, and which members were last seen there.
+
+        `prefix` is that of Kubernetes' keys in this etcd.
+        """
+        uid = obj["metadata"]["uid"]
+        new = ClusterMemory(
+            known_cluster=_new_known_cluster(ETCD_CONNECTIONS, obj, prefix),
+            last_seen=LastSeenMembers(seeds),
+            metrics_endpoints=self._metrics_endpoints.setdefault(uid, ReadableMetrics()),
+        )
+        memory = self._connection_memories.setdefault(_ConnectionKey(uid, seeds), new)
+        assert memory.known_cluster is not None
+        assert memory.last_seen is not None
+        stored = fingerprints.connection_fingerprint(status, spec.endpoints)
+        _update_known_cluster(memory.known_cluster, obj, stored, prefix)
+        # Use the status only if it was written for the present endpoints.
+        if status.cluster_id and status.was_measured_through(
+            obj["spec"]["endpoints"], generation_of(obj)
+        ):
+            members = (Member(m.member_id, "", (), (m.endpoint or "",)) for m in status.members)
+            outdated = find_condition(status.conditions, ConnectionCondition.ENDPOINTS_OUTDATED)
+            memory.last_seen.load(status.cluster_id, addresses_of(members), outdated=bool(outdated))
+        return memory
+
+    def etcd_cluster_memory(self, cluster: Json, prefix: str) -> ClusterMemory:
+        """Return which etcd an EtcdCluster means.
+
+        Its endpoints are always those of its present members. So there is no need to remember the members last
+        seen, or the endpoints at which no member was found.
+        """
+        uid = cluster["metadata"]["uid"]
+        known = self._known_clusters.setdefault(
+            uid, _new_known_cluster(ETCD_CLUSTERS, cluster, prefix)
+        )
+        _update_known_cluster(
+            known, cluster, fingerprints.etcd_cluster_fingerprint(cluster), prefix
+        )
+        return ClusterMemory(
+            known_cluster=known,
+            metrics_endpoints=self._metrics_endpoints.setdefault(uid, ReadableMetrics()),
+        )
+
+    def connection_pod_hosts(
+        self,
+        obj: Json,
+        status: EtcdConnectionStatus,
+        seeds: tuple[Endpoint, ...],
+        api: KubeApi,
+        clock: Clock,
+    ) -> PodHosts:
+        """Return the sizes of the members' Pods, from this process and from the connection's status.
+
+        This reads no Pod, because the members are known only once the etcd is dialled. `EtcdMonitor` does that,
+        and updates the result in place. So a Target must have this very object, and no copy.
+        """
+        metadata = obj["metadata"]
+        new = PodHosts(api, metadata["namespace"], clock, [each.url for each in seeds])
+        hosts = self._connection_pods.setdefault(_ConnectionKey(metadata["uid"], seeds), new)
+        if status.was_measured_through(obj["spec"]["endpoints"], generation_of(obj)):
+            hosts.load(host_status.hosts_sized_by_pods(status.hosts))
+        return hosts
+
+    def cluster_pod_hosts(self, uid: str, namespace: str, api: KubeApi, clock: Clock) -> PodHosts:
+        """Return the record of the sizes of an EtcdCluster's Pods, for the caller to update."""
+        return self._cluster_pods.setdefault(uid, PodHosts(api, namespace, clock))
+
+
+def _new_known_cluster(resource: Resource, obj: Json, prefix: str) -> KnownCluster:
+    """Return a record of the object's etcd that does not know a cluster ID or members yet."""
+    return KnownCluster(
+        partial(read_digest, prefix), fingerprints.how_to_accept(obj, resource.kind)
+    )
+
+
+def _update_known_cluster(
+    known: KnownCluster, obj: Json, stored: Fingerprint | None, prefix: str
+) -> None:
+    """Copy into `known` what may have changed in the object.
+
+    That is the prefix of Kubernetes' keys, the new cluster ID that a person may have accepted after a restore,
+    and the `stored` fingerprint: the cluster ID and the other facts by which the etcd is recognized.
+    """
+    known.read_kube_system = partial(read_digest, prefix)
+    known.accepted_id = fingerprints.accepted_cluster_id(obj)
+    if stored is not None:
+        known.load(stored)
