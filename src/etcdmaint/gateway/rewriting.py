@@ -1,8 +1,9 @@
-"""Replaces the frames in a protobuf message with their plaintexts, in two passes.
+"""Copies a protobuf answer of etcd, and replaces each compressed value (a frame) with its plaintext.
 
-A *frame* is a compressed value. A message begins with its length. So the first pass lists the *edits*: each
-frame, and the head of each field that contains one. The second pass copies the message with those edits, and
-inflates a frame when it gets there.
+Decompressing a whole answer at once could take too much memory. But protobuf puts each field's length before
+its content, so all new lengths must be known before the first byte is sent. Hence there are two passes. The
+first computes the lengths from the size that each frame declares, and lists the edits to make. The second
+copies the message with those edits, and decompresses a frame only when it gets there.
 
 The gateway has one thread, and an answer can have hundreds of thousands of values. So the edits are packed
 into one bytearray. Python objects for each value would set off garbage collections, which stop every call.
@@ -36,15 +37,24 @@ _VALUE: Final = 5
 # The first pass lets other calls go first after so many values, or so many bytes of them.
 _PAUSE_VALUES: Final = 64
 _PAUSE_BYTES: Final = 1 << 18
-# An edit has five positions in the message, `tag_offset`, `start`, `stop`, `key_start` and `key_stop`,
-# and a new head.
-# The head replaces message[at:start]. If message[start:stop] is not empty, it is a frame, and is inflated.
+# One edit, as five 64-bit offsets and a head of up to 15 bytes. `_pack_edit` explains them.
 _EDIT: Final = struct.Struct("5q16p")
 
 
 def field_head(number: int, length: int) -> bytes:
     """Return the tag and the length that precede the content of a field."""
     return varint(number << 3 | LENGTH_DELIMITED) + varint(length)
+
+
+def _pack_edit(
+    *, tag_offset: int, start: int, stop: int, head: bytes, key_start: int = 0, key_stop: int = 0
+) -> bytes:
+    """Return an edit that replaces message[tag_offset:stop] with `head`, which is a field's tag and length.
+
+    If message[start:stop] is not empty, it is a frame, and its plaintext follows the head. Decompressing it
+    needs the etcd key, which is message[key_start:key_stop].
+    """
+    return _EDIT.pack(tag_offset, start, stop, key_start, key_stop, head)
 
 
 class MessageRewriter:
@@ -54,22 +64,30 @@ class MessageRewriter:
     FrameError for a frame that may be healthy and cannot be read.
 
     The first pass is `scan`, or `scan_field` and `omit` for single fields. The second is `copy_until`. The
-    passes may alternate, to send a long message in parts. Of a field's `FieldSpan`, message[at:start]
-    is the *head* (tag and length), and message[start:stop] the content.
+    passes may alternate, to send a long message in parts. The first pass consists of generators only so that
+    it can pause: each yields b"" when other calls should go first, and returns its result to `yield from`.
     """
 
-    __slots__ = ("_copied", "_edits", "_message", "_next_edit", "_paused_at", "_read", "_values")
+    __slots__ = (
+        "_copied_until",
+        "_decompress",
+        "_edits",
+        "_message",
+        "_next_edit_offset",
+        "_paused_at",
+        "_values_since_pause",
+    )
 
     def __init__(self, message: bytes | bytearray, start: int, decompress: Decompress) -> None:
         self._message = message
-        self._read = decompress
+        self._decompress = decompress
         self._edits = bytearray()
         # The first pass: where it has last paused, and how many values it has seen since.
         self._paused_at = start
-        self._values = 0
+        self._values_since_pause = 0
         # The second pass: its positions in the message and in the edits.
-        self._copied = start
-        self._next_edit = 0
+        self._copied_until = start
+        self._next_edit_offset = 0
 
     def scan(self, start: int, stop: int, value_fields: ValueFields) -> Generator[bytes, None, int]:
         """Find the edits of the message between `start` and `stop`, and return its new length.
@@ -92,47 +110,55 @@ class MessageRewriter:
             length = yield from self.scan(field.start, field.stop, value_fields)
         else:
             length = self._scan_key_value(field.start, field.stop)
-            self._values += 1
-        if self._values >= _PAUSE_VALUES or field.stop - self._paused_at >= _PAUSE_BYTES:
-            self._values = 0
+            self._values_since_pause += 1
+        if (
+            self._values_since_pause >= _PAUSE_VALUES
+            or field.stop - self._paused_at >= _PAUSE_BYTES
+        ):
+            self._values_since_pause = 0
             self._paused_at = field.stop
             yield b""
         if len(self._edits) == first_edit:
             return field.stop - field.tag_offset
-        # The head is known only now, but it precedes the edits inside the field.
+        # A value inside has changed its size, so the field needs a new head. Edits are kept in the order of the
+        # message, so this one is inserted before those inside the field.
         head = field_head(field.number, length)
-        edit = _EDIT.pack(field.tag_offset, field.start, field.start, 0, 0, head)
+        edit = _pack_edit(
+            tag_offset=field.tag_offset, start=field.start, stop=field.start, head=head
+        )
         self._edits[first_edit:first_edit] = edit
         return len(head) + length
 
     def omit(self, field: FieldSpan) -> None:
         """Leave a field out of the copy."""
-        self._edits += _EDIT.pack(field.tag_offset, field.stop, field.stop, 0, 0, b"")
+        self._edits += _pack_edit(
+            tag_offset=field.tag_offset, start=field.stop, stop=field.stop, head=b""
+        )
 
     def copy_until(self, end: int) -> Iterator[bytes | memoryview]:
         """Yield the edited message in pieces, from where the last call has stopped up to `end`."""
         view = memoryview(self._message)
-        while self._next_edit < len(self._edits):
-            at, start, stop, key_start, key_stop, head = _EDIT.unpack_from(
-                self._edits, self._next_edit
+        while self._next_edit_offset < len(self._edits):
+            tag_offset, start, stop, key_start, key_stop, head = _EDIT.unpack_from(
+                self._edits, self._next_edit_offset
             )
-            if at >= end:
+            if tag_offset >= end:
                 break
-            yield from _sliced(view, self._copied, at)
+            yield from _sliced(view, self._copied_until, tag_offset)
             yield head
             if start < stop:
-                yield self._read(bytes(view[start:stop]), bytes(view[key_start:key_stop]))
-            self._copied = stop
-            self._next_edit += _EDIT.size
-        yield from _sliced(view, self._copied, end)
-        self._copied = end
+                yield self._decompress(bytes(view[start:stop]), bytes(view[key_start:key_stop]))
+            self._copied_until = stop
+            self._next_edit_offset += _EDIT.size
+        yield from _sliced(view, self._copied_until, end)
+        self._copied_until = end
 
     def _scan_key_value(self, begin: int, end: int) -> int:
         """Add an edit if the value of this KeyValue is a frame, and return the KeyValue's new length."""
         message = self._message
         length = end - begin
         key_start = key_stop = 0
-        for number, wire_type, at, start, stop in spans(message, begin, end):
+        for number, wire_type, tag_offset, start, stop in spans(message, begin, end):
             if wire_type != LENGTH_DELIMITED:
                 continue
             if number == _KEY:
@@ -141,21 +167,36 @@ class MessageRewriter:
             # A frame begins with a zero byte.
             elif number == _VALUE and message.startswith(b"\0", start, stop):
                 frame = bytes(message[start:stop])
-                try:
-                    size = plaintext_length(frame)
-                except ChecksumMismatch:
-                    # A damaged value stays as it is. `decompress` logs and counts it.
-                    with suppress(FrameError):
-                        self._read(frame, bytes(message[key_start:key_stop]))
+                size = self._plaintext_size(frame, key_start, key_stop)
+                if size is None:
                     continue
-                except FrameError:
-                    # The frame may be healthy, but cannot be read. `decompress` meets the same error,
-                    # counts it, and raises it with the key.
-                    size = len(self._read(frame, bytes(message[key_start:key_stop])))
                 head = field_head(_VALUE, size)
-                self._edits += _EDIT.pack(at, start, stop, key_start, key_stop, head)
-                length += len(head) + size - (stop - at)
+                self._edits += _pack_edit(
+                    tag_offset=tag_offset,
+                    start=start,
+                    stop=stop,
+                    head=head,
+                    key_start=key_start,
+                    key_stop=key_stop,
+                )
+                length += len(head) + size - (stop - tag_offset)
         return length
+
+    def _plaintext_size(self, frame: bytes, key_start: int, key_stop: int) -> int | None:
+        """Return the size that a frame declares, or None if the frame is damaged and must stay as it is.
+
+        Only the `decompress` callback counts bad values and names their key. So a bad frame is passed to it
+        here, although it is expected to fail.
+        """
+        try:
+            return plaintext_length(frame)
+        except ChecksumMismatch:
+            with suppress(FrameError):
+                self._decompress(frame, bytes(self._message[key_start:key_stop]))
+            return None
+        except FrameError:
+            # The frame may be healthy, but cannot be read. The callback raises the same error with the key.
+            return len(self._decompress(frame, bytes(self._message[key_start:key_stop])))
 
 
 def _sliced(view: memoryview, start: int, stop: int) -> Iterator[memoryview]:

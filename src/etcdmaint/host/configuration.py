@@ -1,11 +1,14 @@
-"""Reads how a host runs etcd and Kubernetes: manifests, configuration files, environment files, processes.
+"""Reads the flags with which a host runs etcd, kube-apiserver and kube-controller-manager.
 
-A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host. A *gateway* is a proxy
-between an API server and etcd that compresses and decompresses values.
+To reach etcd from a control-plane host, we need its URLs and certificates. Every installer of Kubernetes keeps
+those flags somewhere else:
 
-Each source becomes `ProgramSettings`: the flags of one program. They are `has_all_flags` if an absent flag is
-known to be unset. The *server* is the process of k3s or RKE2, and `_server` its merged config.yaml;
-empty with other installers.
+- kubeadm, RKE2, kOps and others in the manifests of static Pods;
+- k3s and RKE2 in a config.yaml, and in a configuration file that they write for etcd;
+- Kubespray in environment files;
+- k0s only on the command lines of the running processes.
+
+`HostConfiguration` reads the sources that one installer uses, and gives a `ProgramSettings` for each program.
 """
 
 from __future__ import annotations
@@ -34,20 +37,20 @@ from etcdmaint.host.settings import ProgramSettings
 from etcdmaint.host.static_pods import SUFFIXES, host_mounts
 from etcdmaint.quantities import size_or_none
 
-_ASSIGNMENT = re.compile(r"""\s*(?:export\s+)?(\w+)\s*=\s*(["']?)(.*?)\2\s*""")
-_KUBERNETES = ("kube-apiserver", "kube-controller-manager")
+_ASSIGNMENT = re.compile(r"""\s*(?:export\s+)?(?P<name>\w+)\s*=\s*(["']?)(?P<value>.*?)\2\s*""")
+_KUBERNETES_PROGRAMS = ("kube-apiserver", "kube-controller-manager")
 _K3S_ELECTIONS = {
     "kube-controller-manager": "disable-controller-manager",
     "kube-scheduler": "disable-scheduler",
     "kube-cloud-controller-manager": "disable-cloud-controller",
 }
-"""Each of these ends k3s when it loses its Lease, unless that setting turns it off."""
-_K3S_OWN_DEADLINE = 30.0
-"""The default of k3s's own controllers, from rancher/wrangler's pkg/leader."""
+"""The programs that end k3s when they lose their Lease, each with the setting that disables it."""
+_K3S_OWN_DEADLINE_SECONDS = 30.0
+"""The default renew deadline of k3s's own controllers, from rancher/wrangler's pkg/leader."""
 
 
 class HostConfiguration:
-    """The flags of etcd and Kubernetes on a host, read from the files that an installer's profile names.
+    """The flags of etcd and Kubernetes on a host. `profile` says where its installer keeps the files.
 
     The constructor reads the files, and dials nothing. Files that cannot be used are listed in `root.problems`.
     """
@@ -61,29 +64,32 @@ class HostConfiguration:
         self._programs: dict[str, ProgramSettings] = {}
         """The flags of kube-apiserver and kube-controller-manager, by program name."""
         self._gateways: dict[str, str] = {}
-        """The etcd URL behind each URL on which one of etcdmaint's gateways listens."""
+        """For each URL on which etcdmaint's compressing proxy (the gateway) listens, the etcd behind it."""
+
+        # k3s and RKE2, both by Rancher, can move their files. Their service may name another config.yaml, and
+        # either of those may name another data directory, so the three are read in this order.
         self.service = find_server_service(root, profile.service) if profile.service else None
-        """What starts the server of k3s or RKE2."""
-        config = self._config_file()
-        server = self._server = self._server_config(config)
+        """The systemd or OpenRC service that starts k3s or RKE2. None with other installers."""
+        config_path = self._rancher_config_path()
+        self._rancher_config = self._read_rancher_config(config_path)
+        """The content of config.yaml of k3s or RKE2. Empty with other installers."""
         self.data_dir = PurePath(self._data_dir())
+
         if profile.etcd_config:
-            self._add_member(
-                ProgramSettings(flags={"--config-file": str(self.data_dir / profile.etcd_config)})
-            )
+            etcd_config = self.data_dir / profile.etcd_config
+            self._add_member(ProgramSettings(flags={"--config-file": str(etcd_config)}))
         for file in profile.etcd_env_files:
-            lines = filter(None, map(_ASSIGNMENT.fullmatch, root.text(file).splitlines()))
-            flags = _variable_flags({line[1]: line[3] for line in lines})
-            self._add_member(ProgramSettings(file, flags, has_all_flags=True))
+            self._read_env_file(file)
         if profile.manifests:
             self._read_manifests(self.data_dir / profile.manifests)
         if profile.pid_file_dir:
             self._add_member(self._process("etcd"))
-            self._programs = {name: self._process(name) for name in _KUBERNETES}
-        # Where no Pod or process shows a program's flags, take them from config.yaml of k3s or RKE2.
-        for name in _KUBERNETES if server else ():
-            flags = _server_flags(server, name)
-            self._programs.setdefault(name, ProgramSettings(config, flags))
+            self._programs = {name: self._process(name) for name in _KUBERNETES_PROGRAMS}
+        # config.yaml comes last, because it counts only for programs that no Pod or process has shown.
+        if self._rancher_config:
+            for name in _KUBERNETES_PROGRAMS:
+                flags = _flags_in_rancher_config(self._rancher_config, name)
+                self._programs.setdefault(name, ProgramSettings(config_path, flags))
 
     def path(self, of_profile: str | PurePath) -> Path:
         """Return the local path of a host path. A relative one is below the installer's data directory."""
@@ -107,13 +113,19 @@ class HostConfiguration:
             return renew_deadline_of(
                 self._programs.get("kube-controller-manager", ProgramSettings()).flags
             )
+        # k3s runs all controllers in one process, so the shortest deadline ends it.
         running = (
-            name for name, off in _K3S_ELECTIONS.items() if self._server.get(off) is not True
+            name
+            for name, disabling_key in _K3S_ELECTIONS.items()
+            if self._rancher_config.get(disabling_key) is not True
         )
-        deadlines = (renew_deadline_of(_server_flags(self._server, name)) for name in running)
-        return min([_K3S_OWN_DEADLINE, *deadlines])
+        deadlines = (
+            renew_deadline_of(_flags_in_rancher_config(self._rancher_config, name))
+            for name in running
+        )
+        return min([_K3S_OWN_DEADLINE_SECONDS, *deadlines])
 
-    def _config_file(self) -> str:
+    def _rancher_config_path(self) -> str:
         """Return the config.yaml that the service names, if it is visible from here, or else the usual one."""
         named = self.service.config if self.service else ""
         files = config_files(self.root, named) if named else ()
@@ -123,7 +135,7 @@ class HostConfiguration:
     def _data_dir(self) -> str:
         """Return the data directory: from the command line, config.yaml, a variable or the default."""
         flag = self.service.data_dir if self.service else ""
-        if named := flag or self._server.get("data-dir"):
+        if named := flag or self._rancher_config.get("data-dir"):
             return str(named)
         variable = self.service.data_dir_variable if self.service else ""
         # Releases before August 2024 ignore the variable.
@@ -131,18 +143,27 @@ class HostConfiguration:
         return variable if is_used else self.profile.data_dir
 
     def _add_member(self, member: ProgramSettings) -> None:
-        """Add an etcd member, unless it has no flags or its file is known already."""
+        """Add an etcd member, unless it has no flags or was read from the same file before.
+
+        RKE2's member is found twice: by its configuration file, and then by the static Pod that names that
+        file. Only the Pod has the memory limit, so the second find adds the limit to the first.
+        """
         if file := member.file("--config-file"):
             # With this file, etcd ignores all flags and variables.
             flags = config_file_flags(self.root, file)
             member = replace(member, source=str(file), flags=flags, has_all_flags=True)
         for index, known in enumerate(self.members):
             if known.source == member.source:
-                # RKE2's static Pod has the limit of the member whose configuration is read already.
                 self.members[index] = replace(known, memory_limit=member.memory_limit)
                 return
         if member.flags:
             self.members.append(member)
+
+    def _read_env_file(self, file: str) -> None:
+        """Add the member that a file with lines such as `ETCD_NAME=etcd1` describes."""
+        lines = filter(None, map(_ASSIGNMENT.fullmatch, self.root.text(file).splitlines()))
+        flags = _variable_flags({line["name"]: line["value"] for line in lines})
+        self._add_member(ProgramSettings(file, flags, has_all_flags=True))
 
     def _read_manifests(self, folder: PurePath) -> None:
         for file in self.root.files(folder, *SUFFIXES):
@@ -159,8 +180,11 @@ class HostConfiguration:
             else:
                 self.pods.append(pod)
 
-    def _read_container(self, blank: ProgramSettings, container: Json) -> None:
-        """Record the flags of a gateway, etcd or Kubernetes container. `blank` has its file and mounts."""
+    def _read_container(self, base: ProgramSettings, container: Json) -> None:
+        """Record the flags of a gateway, etcd or Kubernetes container.
+
+        `base` has all that is known of the container but its flags: the file, mounts and memory limit.
+        """
         words = command_line_of(container)
         variables = _variable_flags(literal_env_of(container))
         # `etcdmaint gateway run` forwards the nth URL of --listen to the nth of --endpoints.
@@ -168,36 +192,40 @@ class HostConfiguration:
             urls = (parse_flags(words).get(f, "").split(",") for f in ("--listen", "--endpoints"))
             self._gateways.update(zip(*urls, strict=False))
         elif (flags := program_flags(container, "etcd")) is not None:
-            # A script may set more than can be seen.
-            direct = bool(words) and PurePath(words[0]).name == "etcd"
-            self._add_member(replace(blank, flags=variables | flags, has_all_flags=direct))
+            # If a script starts etcd, it may add flags that the manifest does not show.
+            runs_etcd_directly = bool(words) and PurePath(words[0]).name == "etcd"
+            self._add_member(
+                replace(base, flags=variables | flags, has_all_flags=runs_etcd_directly)
+            )
         elif (flags := program_flags(container, "etcd-manager")) is not None:
-            # kOps: it starts etcd on this port, and passes its ETCD_ variables on.
+            # kOps runs etcd-manager, which starts etcd on this port and passes its ETCD_ variables on.
             url = re.sub(r"//[^:]+", "//127.0.0.1", flags.get("--client-urls", ""))
-            self._add_member(replace(blank, flags={"--listen-client-urls": url} | variables))
-        for name in _KUBERNETES:
+            self._add_member(replace(base, flags={"--listen-client-urls": url} | variables))
+        for name in _KUBERNETES_PROGRAMS:
             if (flags := program_flags(container, name)) is not None:
-                self._programs.setdefault(name, replace(blank, flags=flags, has_all_flags=True))
+                self._programs.setdefault(name, replace(base, flags=flags, has_all_flags=True))
 
     def _process(self, program: str) -> ProgramSettings:
         """Read the flags of a running program, through its PID file and /proc."""
         pid = self.root.text(f"{self.profile.pid_file_dir}/{program}.pid").strip()
         file = f"/proc/{pid}/cmdline"
         words = os.fsdecode(self.root.data(file)).split("\0") if pid.isdecimal() else [""]
-        # The number may be another program's by now.
+        # Check the program's name, because the PID may belong to another process by now.
         return (
             ProgramSettings(file, parse_flags(words))
             if PurePath(words[0]).name == program
             else ProgramSettings()
         )
 
-    def _server_config(self, first: str) -> dict[str, Any]:
+    def _read_rancher_config(self, config_path: str) -> dict[str, Any]:
         """Merge config.yaml and its drop-in files: a later value replaces, and `key+` appends."""
         merged: dict[str, Any] = {}
-        for file in config_files(self.root, first) if first else ():
+        for file in config_files(self.root, config_path) if config_path else ():
             for key, value in self.root.mapping(file).items():
                 name = str(key).removesuffix("+")
-                merged[name] = value if name == key else _list(merged.get(name)) + _list(value)
+                merged[name] = (
+                    value if name == key else _as_list(merged.get(name)) + _as_list(value)
+                )
         return merged
 
 
@@ -205,18 +233,20 @@ def config_file_flags(root: HostRoot, file: PurePath) -> dict[str, str]:
     """Read the file of etcd's --config-file as flags; empty if that fails."""
     content = root.mapping(file)
     content |= nested_mapping(content, "client-transport-security")
-    return {f"--{k}": _text(v) for k, v in content.items() if isinstance(v, str | int | float)}
+    return {
+        f"--{k}": _as_flag_value(v) for k, v in content.items() if isinstance(v, str | int | float)
+    }
 
 
-def _server_flags(server: Mapping[str, Any], program: str) -> dict[str, str]:
+def _flags_in_rancher_config(config: Mapping[str, Any], program: str) -> dict[str, str]:
     """Return the flags that config.yaml of k3s or RKE2 gives one Kubernetes program."""
     flags = {}
     # Any other datastore is an SQL database, whose address has a password in it.
-    if (servers := str(server.get("datastore-endpoint"))).startswith(("http://", "https://")):
+    if (servers := str(config.get("datastore-endpoint"))).startswith(("http://", "https://")):
         flags["--etcd-servers"] = servers
         for name in ("cafile", "certfile", "keyfile"):
-            flags[f"--etcd-{name}"] = str(server.get(f"datastore-{name}") or "")
-    given = _list(server.get(f"{program}-arg"))
+            flags[f"--etcd-{name}"] = str(config.get(f"datastore-{name}") or "")
+    given = _as_list(config.get(f"{program}-arg"))
     return flags | parse_flags([f"--{str(each).lstrip('-')}" for each in given])
 
 
@@ -238,9 +268,9 @@ def _memory_limit(pod: Json, container: Json) -> int | None:
     return min(filter(None, map(size_or_none, limits)), default=None)
 
 
-def _text(value: str | float) -> str:
+def _as_flag_value(value: str | float) -> str:
     return f"{value:.0f}" if isinstance(value, float) else str(value)
 
 
-def _list(value: object) -> list[Any]:
+def _as_list(value: object) -> list[Any]:
     return value if isinstance(value, list) else [value] if value else []

@@ -1,7 +1,9 @@
 """Says how to raise etcd's quota and restart etcd with each installer of Kubernetes.
 
-The advice of `diagnose` and docs/how-to/raise-the-quota.md follow this table. A *drop-in* is a file in
-config.yaml.d, which k3s and RKE2 read after config.yaml.
+Each installer keeps etcd's flags in its own place, so the advice of `diagnose` must name the right file and
+commands. `INSTALLER_BY_PROFILE` has that advice for a default installation, as docs/how-to/raise-the-quota.md
+does. With k3s and RKE2, the service and the config files differ between hosts, and can override a new quota. So
+`installer_on` reads them, and adapts the advice.
 
 Source: pkg/configfilearg and pkg/daemons/executor of k3s, which RKE2 uses too, and Talos' "etcd maintenance".
 """
@@ -28,11 +30,12 @@ _TALOS_PATCH = f'{{"cluster":{{"etcd":{{"extraArgs":{{"{_QUOTA}":"{QUOTA_PLACEHO
 
 
 def _add_drop_in(config: str, earlier: Iterable[PurePath] = ()) -> str:
-    """Return the shell command that writes a drop-in with the quota, named to sort after `earlier`.
+    """Return the shell command that writes the quota to a drop-in, which is a file in config.yaml.d.
 
-    It uses `etcd-arg+`, which adds to the arguments of earlier files. `etcd-arg` would replace them.
+    k3s and RKE2 read those files in the order of their names, and the last quota wins. So the name is chosen
+    to sort after the `earlier` files, unless the last of them is our own, which is then overwritten.
+    The file uses `etcd-arg+`, which adds to the arguments of earlier files. `etcd-arg` would replace them.
     """
-    # Files are read by name, and the last quota wins.
     name = max([f"zz-{_DROP_IN}", *(each.name for each in earlier)])
     if not name.endswith(_DROP_IN):
         name += f"-{_DROP_IN}"
@@ -41,21 +44,28 @@ def _add_drop_in(config: str, earlier: Iterable[PurePath] = ()) -> str:
     return f"mkdir -p {shlex.quote(folder)} && echo 'etcd-arg+: [{_QUOTA}={QUOTA_PLACEHOLDER}]' > {file}"
 
 
-def _rancher(name: str, profile: InstallerLayout, service: ServerService) -> EtcdInstaller:
-    """Return the description of k3s or RKE2, whose server is started by this service."""
+def _rancher_advice(
+    name: str, layout: InstallerLayout, service: ServerService, *, etcd_config: str
+) -> EtcdInstaller:
+    """Return the advice for k3s or RKE2. `etcd_config` is the file to start etcd by hand with, or ""."""
     return EtcdInstaller(
         name=name,
         flags="Give etcd's flags as etcd-arg in config.yaml, without their dashes.",
         quota="add it to etcd-arg, in a file of its own that keeps your other settings",
-        set_quota=_add_drop_in(profile.server_config),
+        set_quota=_add_drop_in(layout.server_config),
         restart=service.command("restart"),
         server=EtcdParentService(
             stop=service.command("stop"),
             start=service.command("start"),
-            etcd_config=f"{profile.data_dir}/{profile.etcd_config}",
-            etcd_survives_stop=not profile.etcd_in_controller_process,
+            etcd_config=etcd_config,
+            etcd_survives_stop=not layout.etcd_in_controller_process,
         ),
     )
+
+
+def _default_rancher_advice(name: str, layout: InstallerLayout) -> EtcdInstaller:
+    etcd_config = f"{layout.data_dir}/{layout.etcd_config}"
+    return _rancher_advice(name, layout, ServerService(layout.service), etcd_config=etcd_config)
 
 
 INSTALLER_BY_PROFILE = {
@@ -64,55 +74,63 @@ INSTALLER_BY_PROFILE = {
         quota="set that flag in /etc/kubernetes/manifests/etcd.yaml, and the kubelet restarts the member. Also "
         "add it to etcd.local.extraArgs of the ClusterConfiguration, or an upgrade removes it",
     ),
-    "k3s": _rancher("k3s", INSTALLERS["k3s"], ServerService(INSTALLERS["k3s"].service)),
-    "rke2": _rancher("RKE2", INSTALLERS["rke2"], ServerService(INSTALLERS["rke2"].service)),
+    "k3s": _default_rancher_advice("k3s", INSTALLERS["k3s"]),
+    "rke2": _default_rancher_advice("RKE2", INSTALLERS["rke2"]),
     "talos": EtcdInstaller(
         name="Talos",
         flags="Give etcd's flags in cluster.etcd.extraArgs, without their dashes. They need a reboot.",
         quota="add it to cluster.etcd.extraArgs",
         set_quota=f"talosctl --nodes NODE patch machineconfig --mode=no-reboot --patch '{_TALOS_PATCH}'",
-        # Its API cannot restart etcd.
+        # Talos' API cannot restart etcd.
         restart="talosctl --nodes NODE reboot",
     ),
 }
-"""By profile, for a host with the installer's usual files."""
+"""The advice for a default installation. Each key names a profile: a layout of files in `INSTALLERS`."""
 
 
 def installer_on(host: HostConfiguration, member: ProgramSettings) -> EtcdInstaller | None:
-    """Return the installer of the host's profile, adapted to the host's files, or None if it has none."""
-    name = next((each for each in INSTALLER_BY_PROFILE if INSTALLERS[each] == host.profile), "")
-    if not (name and host.service):
-        return INSTALLER_BY_PROFILE.get(name)
+    """Return the advice for an etcd member of this host, or None if we have none for its installer."""
+    name = next((each for each in INSTALLER_BY_PROFILE if INSTALLERS[each] == host.profile), None)
+    if name is None:
+        return None
+    default_advice = INSTALLER_BY_PROFILE[name]
     service = host.service
-    installer = _rancher(INSTALLER_BY_PROFILE[name].name, host.profile, service)
-    assert installer.server is not None
-    # After --cluster-reset, the file has that setting until the next start.
-    resets = member.flags.get("--force-new-cluster", "").lower() == "true"
-    server = replace(installer.server, etcd_config="" if resets else member.source)
-    return _with_settings(replace(installer, server=server), host, service)
+    if not service:
+        # No service of k3s or RKE2 was found, so there is nothing to adapt the advice to.
+        return default_advice
+    # After `--cluster-reset`, etcd's configuration file has force-new-cluster until the next start. An etcd
+    # that is started with that file drops all other members, so the advice must not offer the file.
+    forces_new_cluster = member.flags.get("--force-new-cluster", "").lower() == "true"
+    etcd_config = "" if forces_new_cluster else member.source
+    advice = _rancher_advice(default_advice.name, host.profile, service, etcd_config=etcd_config)
+    return _adapt_to_quota_settings(advice, host, service)
 
 
-def _with_settings(
+def _adapt_to_quota_settings(
     installer: EtcdInstaller, host: HostConfiguration, service: ServerService
 ) -> EtcdInstaller:
-    """Return the installer with the quota that its files already name, and advice that takes effect.
+    """Add the quota that the host's files name already, and advise a change that is not overridden.
 
-    The service's command line overrides every config file. If it sets the quota, a drop-in would not help.
+    The service's command line overrides every config file. If it sets the quota, a drop-in would not help, so
+    the advice is to edit the file that has that argument.
     """
     config = service.likely_config or host.profile.server_config
-    first, *drop_ins = config_files(host.root.quiet(), config)
-    texts = read_without_comments(host.root, (first, *drop_ins))
+    # `quiet` keeps what cannot be read out of the problems that are reported to the user.
+    main_file, *drop_ins = config_files(host.root.quiet(), config)
+    texts = read_without_comments(host.root, (main_file, *drop_ins))
     # Only what follows the last `etcd-arg:` counts, because that replaces all earlier arguments.
-    in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]
-    words = service.start.possible_arguments
-    quotas = _QUOTA_VALUE.findall("\n".join((in_effect, *(each.text for each in words))))
+    effective_config = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]
+    # All text that the service may pass to k3s or RKE2, each piece with the file that sets it.
+    arguments = service.start.possible_arguments
+    quotas = _QUOTA_VALUE.findall("\n".join((effective_config, *(each.text for each in arguments))))
     installer = replace(installer, pending_quota=max(map(int, quotas), default=0))
-    if overriding := [each.file for each in words if _QUOTA in each.text]:
+    overriding_files = [each.file for each in arguments if _QUOTA in each.text]
+    if overriding_files:
         reload = "" if service.is_openrc else "systemctl daemon-reload && "
         return replace(
             installer,
             quota=(
-                f"change {_QUOTA} to {QUOTA_PLACEHOLDER} in {overriding[-1]}, "
+                f"change {_QUOTA} to {QUOTA_PLACEHOLDER} in {overriding_files[-1]}, "
                 f"which overrides etcd-arg in config.yaml. "
                 "If an install script writes that file, change its arguments too, or an upgrade undoes this"
             ),

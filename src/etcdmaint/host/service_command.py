@@ -1,11 +1,14 @@
-"""Reads the command line and the variables with which systemd or OpenRC starts a server.
+"""Reads the command line and the variables with which systemd or OpenRC starts `k3s server` or `rke2 server`.
 
-`server_files` uses this to find the flags of a k3s or RKE2 server. Nothing is run: the unit files and
-scripts are only parsed. Each word remembers its file, so that advice can name the file to edit.
+That command line can move the data directory and override etcd's flags, and it may be spread over several
+files. Nothing is run: the files are only parsed. Each word remembers its file, so that advice can name the file
+to edit.
+
+The entry points are `start_by_systemd` and `start_by_openrc`. They meet three syntaxes, each with its own
+rules for quotes and variables: environment files (`_assignments`), systemd's ExecStart (`_command_line`), and
+shell commands (`_server_command_in_shell`).
 
 Sources: systemd.service(5), systemd.exec(5), systemd.unit(5), and src/basic/env-file.c of systemd.
-
-A *drop-in* is a `.conf` file that adds to a systemd unit, or overrides its settings.
 """
 
 from __future__ import annotations
@@ -14,7 +17,6 @@ import re
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
-from itertools import groupby
 from pathlib import PurePath
 from typing import NamedTuple
 
@@ -28,16 +30,28 @@ UNIT_FOLDERS = (
 )
 """In systemd's order: the first that has a file hides the others of that name."""
 _COMMENT_LINE = re.compile(r"(?m)^[ \t]*[#;].*\n?")
+# A backslash at the end of a line.
 _CONTINUATION = re.compile(r"\\(?:\r?\n|\Z)")
+# 'text' (group 1) or "text" (group 2). Only the second can have escapes, such as \".
 _QUOTED = r"""[ \t]*(?:'([^']*)'|"((?:\\.|[^"\\])*)")"""
-# Quotes count only at the start of a value. The rest of the line belongs to it, with its blanks.
+# Quotes count only at the start of a value: A="x y"z gives `x yz`, but A=x "y" gives `x "y"`.
 _ASSIGNMENT = re.compile(
-    rf"(?ms)^[ \t]*(?P<name>\w+)[ \t]*=(?P<quoted>(?:{_QUOTED})*)(?P<rest>(?:\\.|[^\\\n])*)"
+    rf"""(?msx)
+    ^[ \t]*(?P<name>\w+)[ \t]*=
+    (?P<quoted>(?:{_QUOTED})*)
+    (?P<rest>(?:\\.|[^\\\n])*)  # up to the first newline that is not escaped
+    """
 )
-_SYSTEMD_VARIABLE = re.compile(r"\$\$|\$\{(\w+)\}")
-_SHELL_VARIABLE = re.compile(r"\$\{(\w+)\}|\$(\w+)")
+# A backslash drops a newline, or protects the character in group 1.
+_ESCAPE_IN_QUOTES = re.compile(r'\\(?:\n|(["\\`$]))')
+_ESCAPE_OUTSIDE_QUOTES = re.compile(r"\\(?:\n|(.))")
+_SYSTEMD_VARIABLE = re.compile(r"\$\$|\$\{(\w+)\}")  # $$ or ${NAME}
+_SHELL_VARIABLE = re.compile(r"\$\{(\w+)\}|\$(\w+)")  # ${NAME} or $NAME
+_COMMAND_ARGS_VARIABLE = re.compile(r"\$\{?command_args\b\}?")
 _OPERATORS = ";&|"
+# A redirection such as 2>&1, whose `&` must not be taken for the end of a command.
 _JOINS_OUTPUTS = re.compile(r"(?<!\S)\d?>&\d")
+# $(command), with at most one level of parentheses inside, or `command`.
 _INNER_COMMAND = re.compile(r"\$\((?:[^()]|\([^()]*\))*\)|`[^`]*`")
 
 
@@ -95,28 +109,40 @@ def start_by_openrc(scripts: Mapping[PurePath, str]) -> StartCommand:
         for name, value in _assignments(re.sub(r"(?m)^[ \t]*export[ \t]", "", script), file):
             if name != "command_args":
                 variables[name] = _expanded(value, _SHELL_VARIABLE, variables)
-            elif re.search(r"\$\{?command_args\b", value.text):
-                # This appends to the earlier arguments. The parser needs the word `server`, which is dropped.
-                more = re.sub(r"\$\{?command_args\b\}?", "", value.text)
-                words += _server_command_in_shell(SourcedText(f"server {more}", file), variables)[
-                    1:
-                ]
+            elif _COMMAND_ARGS_VARIABLE.search(value.text):
+                words += _appended_arguments(value, variables)
             else:
                 words = _server_command_in_shell(value, variables)
     return StartCommand(tuple(words), variables)
 
 
+def _appended_arguments(
+    value: SourcedText, variables: Mapping[str, SourcedText]
+) -> list[SourcedText]:
+    """Return the words that an assignment such as `command_args="$command_args --debug"` adds."""
+    added = _COMMAND_ARGS_VARIABLE.sub("", value.text)
+    # The added text continues the server's command, but may go on with others after a `;` or `|`. The shell
+    # parser picks the command by the word `server`, so put that word in front, and drop it from the result.
+    command = _server_command_in_shell(SourcedText(f"server {added}", value.file), variables)
+    return command[1:]
+
+
 def _drop_ins(root: HostRoot, name: str) -> list[PurePath]:
-    """Return a unit's drop-in files in the order in which systemd applies them.
+    """Return the `.conf` files that add to a unit (its drop-ins), in the order in which systemd applies them.
 
     For `rke2-server`, those are in rke2-server.service.d, rke2-.service.d and service.d. Of files with the same
     name, only the one in the folder of highest priority counts.
     """
-    starts = (name[: dash.end()] for dash in re.finditer("-", name))
-    folder_names = [f"{each}.service.d" for each in reversed((*starts, name))]
-    folders = [PurePath(folder, each) for folder in UNIT_FOLDERS for each in folder_names]
-    folders += [PurePath(folder, "service.d") for folder in UNIT_FOLDERS]
-    files = {file.name: file for each in reversed(folders) for file in root.files(each, ".conf")}
+    prefixes = [name[: dash.end()] for dash in re.finditer("-", name)]
+    longest_first = [name, *reversed(prefixes)]
+    folders_by_priority = [
+        PurePath(folder, f"{each}.service.d") for folder in UNIT_FOLDERS for each in longest_first
+    ]
+    folders_by_priority += [PurePath(folder, "service.d") for folder in UNIT_FOLDERS]
+    files: dict[str, PurePath] = {}
+    # Begin with the lowest priority, so that a file of higher priority replaces one of the same name.
+    for folder_path in reversed(folders_by_priority):
+        files.update({file.name: file for file in root.files(folder_path, ".conf")})
     return [files[each] for each in sorted(files)]
 
 
@@ -172,24 +198,25 @@ def _assignments(text: str, file: PurePath) -> Iterator[tuple[str, SourcedText]]
     """Yield the name and the unquoted value of each `NAME=value` in an environment file or script."""
     for assignment in _ASSIGNMENT.finditer(text.replace("\r\n", "\n")):
         quoted = (
-            single + re.sub(r'\\(?:\n|(["\\`$]))', r"\1", double)
+            single + _ESCAPE_IN_QUOTES.sub(r"\1", double)
             for single, double in re.findall(_QUOTED, assignment["quoted"], re.DOTALL)
         )
-        rest = re.sub(r"\\(?:\n|(.))", r"\1", assignment["rest"].strip())
+        rest = _ESCAPE_OUTSIDE_QUOTES.sub(r"\1", assignment["rest"].strip())
         yield assignment["name"], SourcedText("".join(quoted) + rest, file)
 
 
 def _command_line(line: SourcedText, variables: Mapping[str, SourcedText]) -> list[SourcedText]:
     """Split an ExecStart line into words, and expand its variables as systemd does.
 
-    $NAME counts only as a whole word, and gives any number of words. ${NAME} stays within its word.
+    With A="x y", the word $A gives the two words `x` and `y`, and --a=${A} gives the one word `--a=x y`.
+    Without braces, a variable is expanded only as a whole word, so --a=$A stays as it is.
     """
-    # With a colon among the signs before the program, systemd expands nothing.
+    # With a colon among the prefixes, as in `ExecStart=-:/bin/k3s`, systemd expands nothing.
     expandable = {} if re.match(r"[-@+!|]*:", line.text) else variables
     words: list[SourcedText] = []
     for word in _split_words(line.text):
         if word.startswith("$") and (value := expandable.get(word[1:])):
-            # A value with an open quote stays unknown.
+            # A value with an unclosed quote cannot be split, so $NAME is kept as written.
             parts = _split_words(value.text) or ([word] if value.text.strip() else [])
             words += (SourcedText(each, value.file) for each in parts)
         else:
@@ -214,8 +241,7 @@ def _server_command_in_shell(
         tokens = list(lexer)
     except ValueError:
         return []
-    # Split the tokens at operators such as `;` and `&&`.
-    for _, command in groupby(tokens, lambda each: bool(each) and not each.strip(_OPERATORS)):
+    for command in _split_at_operators(tokens):
         words: list[SourcedText] = []
         for token in command:
             word = _expanded(SourcedText(token, script.file), _SHELL_VARIABLE, variables)
@@ -225,6 +251,18 @@ def _server_command_in_shell(
         if _has_server(words):
             return words
     return []
+
+
+def _split_at_operators(tokens: Iterable[str]) -> list[list[str]]:
+    """Split a shell line's tokens into its commands: `a -x && b` gives [["a", "-x"], ["b"]]."""
+    commands: list[list[str]] = [[]]
+    for token in tokens:
+        is_operator = token != "" and not token.strip(_OPERATORS)
+        if is_operator:
+            commands.append([])
+        else:
+            commands[-1].append(token)
+    return commands
 
 
 def _expanded(

@@ -113,7 +113,7 @@ class Wire:
         while quiet < 3:
             busy = self.client.deliver() | self.member.deliver()
             # The relay sends nothing while it scans a large answer, but it has a next round due.
-            busy |= self.relay.client._round_due or self.relay.member._round_due
+            busy |= self.relay.client._pump_scheduled or self.relay.member._pump_scheduled
             quiet = 0 if busy else quiet + 1
             await asyncio.sleep(0)
 
