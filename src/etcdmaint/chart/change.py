@@ -1,11 +1,10 @@
-"""Defines one object as the chart's Job finds it, and the change that the Job decides for it.
+"""Defines one object as the Helm chart's Job finds it, and the change that the Job decides for it.
 
-A *field* is a path below `spec`, such as `schedule.cron`. Its *owners* are its field managers. The *record* is
-an annotation in which the Job remembers what it has applied. `decision.decide` turns a `ManagedObject` into an
-`ObjectChange`.
+The Job writes the chart's values into EtcdConnections and EtcdDefragPolicies, together with what it reads on
+its control-plane host about how to reach etcd. It leaves a record of that in an annotation, so that the next
+Job can undo a value that was removed. `record_or_default` makes up a record for an object that has none.
 
-The *values* are the chart's. The *host* is the control-plane node on which the Job runs, and from which it
-reads how to reach etcd. FIELD_MANAGER is the manager under which `etcdmaint connect` writes.
+A field of a spec is named by its path, such as `schedule.cron`.
 """
 
 from __future__ import annotations
@@ -99,43 +98,64 @@ def record_or_default(
 ) -> LastAppliedRecord:
     """Return the object's record. For an object without one, return a record that changes nothing by itself.
 
-    `main_record` is the record of the main EtcdConnection, if that has one. An object without a record
-    takes from it whether the installation is protected.
+    A record also says whether the installation protects etcd while the values name no `connect.mode`, or is a
+    trial that only measures and makes dry runs. All objects must agree on that, so one without a record copies
+    it from `main_record`, the record of the main etcd's connection.
     """
     if record := LastAppliedRecord.from_annotation(managed.live_object):
-        # The mode `off` wrote this record before the host was read. Complete it now.
-        if record.host_pending and managed.fields_from_host is not None:
-            host_fields = {
-                "found": managed.fields_from_host,
-                "flags": managed.fields_from_flags,
-                "host_pending": False,
-            }
-            return record.model_copy(update=host_fields)
-        return record
+        return _completed_from_host(record, managed)
     if not managed.live_object:
-        main_record = main_record or LastAppliedRecord()
-        # A dry run needs nobody to ask for it. Any other new policy exists only on request.
-        only_dry = values.policy and not values.mode and not main_record.protects_without_mode
-        return LastAppliedRecord(
-            mode=main_record.mode if main_record.policy is None else ConnectMode.UNSET,
-            policy=main_record.policy,
-            trial=main_record.trial,
-            on_request=managed.is_policy and not only_dry,
-        )
+        return _record_for_new_object(managed, values, main_record or LastAppliedRecord())
     if main_record:
-        # An object without a record, although an earlier Job has written one on the main connection.
+        # The object was added by someone else, or has lost its record.
         return LastAppliedRecord(
             policy=main_record.policy, trial=main_record.trial, found=managed.fields_from_host or {}
         )
-    # The first Job with records finds an existing setup. Remember what `etcdmaint connect` has set.
+    return _record_for_existing_setup(managed, values)
+
+
+def _completed_from_host(record: LastAppliedRecord, managed: ManagedObject) -> LastAppliedRecord:
+    """Return the record with the host's fields, if the mode `off` has written it before the host was read."""
+    if not record.host_pending or managed.fields_from_host is None:
+        return record
+    host_fields = {
+        "found": managed.fields_from_host,
+        "flags": managed.fields_from_flags,
+        "host_pending": False,
+    }
+    return record.model_copy(update=host_fields)
+
+
+def _record_for_new_object(
+    managed: ManagedObject, values: ChartValues, main_record: LastAppliedRecord
+) -> LastAppliedRecord:
+    """Return the record to start from for an object that the Job is about to create."""
+    # If every Job so far has had a mode, only the last mode shows whether the installation protects etcd.
+    has_always_had_a_mode = main_record.policy is None
+    # A new policy is marked `on_request`, so that it is suspended when nothing asks for it any more. A trial's
+    # policy needs no such mark, because it only makes dry runs.
+    is_trial = values.policy and not values.mode and not main_record.protects_without_mode
+    return LastAppliedRecord(
+        mode=main_record.mode if has_always_had_a_mode else ConnectMode.UNSET,
+        policy=main_record.policy,
+        trial=main_record.trial,
+        on_request=managed.is_policy and not is_trial,
+    )
+
+
+def _record_for_existing_setup(managed: ManagedObject, values: ChartValues) -> LastAppliedRecord:
+    """Return a record of an object as it is, when the first Job that writes records finds it."""
+    is_protected = any(is_action_on(managed.live_fields.get(path)) for path in PROTECTION_FIELDS)
+    # FIELD_MANAGER is the name under which `etcdmaint connect` writes, as the Jobs of earlier releases did.
+    set_by_cli = {
+        path: value
+        for path, value in managed.live_fields.items()
+        if field_managers(managed.live_object, path) == {FIELD_MANAGER}
+    }
     return LastAppliedRecord(
         policy=values.policy,
-        trial=not any(is_action_on(managed.live_fields.get(path)) for path in PROTECTION_FIELDS),
+        trial=not is_protected,
         found=managed.fields_from_host or {},
         flags=managed.fields_from_flags,
-        inherited={
-            path: value
-            for path, value in managed.live_fields.items()
-            if field_managers(managed.live_object, path) == {FIELD_MANAGER}
-        },
+        inherited=set_by_cli,
     )

@@ -1,32 +1,21 @@
-"""Runs the Helm chart's Job: reads the objects, decides and checks every change, and only then writes them.
+"""Runs the Helm chart's Job, which writes the chart's values into EtcdConnections and EtcdDefragPolicies.
 
-The objects are an EtcdConnection and an EtcdDefragPolicy for the main etcd, and the same for a separate etcd of
-Events. Each carries a *record*: an annotation with what the last Job has applied. `etcdmaint connect` calls
-`apply_values`.
+There are up to four such objects, and Kubernetes has no transaction over them. So that a refused value does not
+leave half of them changed, the Job first plans and checks every change, and only then writes. Each write also
+stores a record of what was applied, as an annotation for the next Job.
 
-An object's `live_object` is what the API server has now, and is empty if it does not exist. A connection's
-`fields_from_host` is what was read from the control-plane host, and None if that etcd was not reached.
+`connect.mode=off` is an exception: an earlier step has applied it already, so that no refusal can prevent it.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
-from etcdmaint.chart.change import (
-    ACTION_FIELDS,
-    ManagedObject,
-    ObjectChange,
-    record_or_default,
-)
-from etcdmaint.chart.decision import decide
-from etcdmaint.chart.fields import SpecFields, field_managers, flatten, is_below, nest
-from etcdmaint.chart.model import (
-    CHART_MANAGER,
-    ChartValues,
-    ConnectMode,
-    LastAppliedRecord,
-)
+from etcdmaint.chart.change import ObjectChange
+from etcdmaint.chart.fields import is_below, nest
+from etcdmaint.chart.model import ChartValues, ConnectMode
 from etcdmaint.chart.other_objects import describe_other_active_objects
+from etcdmaint.chart.plan import EtcdObjects, plan_changes
 from etcdmaint.chart.report import (
     PASSIVE_MODE_SUMMARIES,
     JobLog,
@@ -38,36 +27,19 @@ from etcdmaint.chart.report import (
 from etcdmaint.chart.revision import is_release_at_job_revision
 from etcdmaint.chart.writes import (
     apply_change,
-    header_of,
     print_change,
-    read_live_object,
     ref_of,
     retry_on_conflict,
 )
 from etcdmaint.defrag.scheduling.schedule import parse_schedule
 from etcdmaint.errors import InvalidInput
-from etcdmaint.kube.client import Forbidden, Json, KubeApi, Rejected, merge_patch
+from etcdmaint.kube.client import Json, KubeApi, Rejected, merge_patch
 
-_SHARED = ("compaction", "quotaProtection", "maxTurn", "controlPlane")
-"""The fields of `connect.connection` that also apply to an etcd for Events."""
 _REMEDY = (
     "Change the values, or these settings. With connect.forceConflicts=true, the values replace other "
     "owners' fields in the chart's own objects. Then upgrade or sync again. "
     "With kubectl or a Flux Kustomization, delete this Job first."
 )
-
-
-@dataclass(frozen=True, slots=True)
-class EtcdObjects:
-    """What `connect --protect` would create for one etcd. `cluster_id` is None if that etcd was not reached.
-
-    `flags` are the connection's fields that come from `connect.extraArgs`.
-    """
-
-    connection: Json
-    policy: Json
-    flags: SpecFields
-    cluster_id: int | None
 
 
 async def apply_values(
@@ -85,45 +57,44 @@ async def _attempt(
     api: KubeApi, log: JobLog, values: ChartValues, main: EtcdObjects, events: EtcdObjects
 ) -> list[tuple[Json, Json]]:
     """Plan, check and write all changes once. Raises Conflict if an object has changed since it was read."""
-    changes, notes = await _plan(api, values, main, events)
+    changes, notes = await plan_changes(api, values, main, events)
     faults = [
-        f"{kind_and_name(each.managed.header)}: {text}"
-        for each in changes
-        for text in each.conflicts
+        f"{kind_and_name(change.managed.header)}: {text}"
+        for change in changes
+        for text in change.conflicts
     ]
-    # The modes `observe` and `off` promise that etcd is not changed, so other objects that would change it
-    # matter.
+    # The modes `observe` and `off` promise that etcd is not changed, but objects that are not the chart's can
+    # still change it. `observe` then fails, and `off` only warns.
     if values.mode.is_passive:
-        ids = [each.cluster_id for each in (main, events) if each.cluster_id]
-        active = await describe_other_active_objects(api, log, changes, ids)
+        cluster_ids = [etcd.cluster_id for etcd in (main, events) if etcd.cluster_id]
+        active = await describe_other_active_objects(api, log, changes, cluster_ids)
         if values.mode is ConnectMode.OBSERVE:
             faults += active
         else:
             for text in active:
                 log.print_note(f"warning: connect.mode=off does not stop {text}")
+    # Without a mode, objects that only measure and make dry runs are reported as in `observe`.
     reported_mode = ConnectMode.OBSERVE if not values.mode and is_trial(changes) else values.mode
     if reported_mode.is_passive:
         notes.append(PASSIVE_MODE_SUMMARIES[reported_mode])
-    # The release can have changed while the Job waited for etcd.
+    # The release can have been upgraded or rolled back while the Job waited for etcd.
     if not await is_release_at_job_revision(api, log, values):
         return []
-    outcome = "no setting is changed"
+    outcome_if_refused = "no setting is changed"
     if values.mode is ConnectMode.OFF:
-        outcome = "connect.mode=off is applied, but no other value"
+        outcome_if_refused = "connect.mode=off is applied, but no other value"
     if faults:
-        raise InvalidInput("", f"{outcome}. {'. '.join(faults)}. {_REMEDY}")
+        raise InvalidInput("", f"{outcome_if_refused}. {'. '.join(faults)}. {_REMEDY}")
     for change in changes:
-        await _validate(api, change, outcome)
+        await _validate(api, change, outcome_if_refused)
 
-    # The main connection's record says that all is done, so it is written last. A new connection is also
-    # created first, with a record that does not say so yet.
-    first, *rest = changes
-    if not first.managed.live_object:
-        await apply_change(
-            api, replace(first, record=first.record.model_copy(update={"policy": None}))
-        )
+    # The next Job takes the main connection's record as proof that this one has finished, so that connection
+    # is written last. A new one is also created first, with a record that is marked as unfinished.
+    main_change, *other_changes = changes
+    if not main_change.managed.live_object:
+        await apply_change(api, _marked_unfinished(main_change))
     written = []
-    for change in (*rest, first):
+    for change in (*other_changes, main_change):
         before = change.managed.live_object
         after = await apply_change(api, change)
         print_change(log, change, after)
@@ -136,119 +107,36 @@ async def _attempt(
     return written
 
 
-async def _plan(
-    api: KubeApi, values: ChartValues, main: EtcdObjects, events: EtcdObjects
-) -> tuple[list[ObjectChange], list[str]]:
-    """Return the changes, with the main connection's first, and a note for each object that is left out."""
-    connection_values = flatten(values.connection)
-    shared = {path: value for path, value in connection_values.items() if is_below(path, *_SHARED)}
-    main_connection = await _connection(api, main, connection_values)
-    # `record` is the main connection's record as it is stored. `last` is what `record_or_default`
-    # makes of it, also if there is none.
-    record = LastAppliedRecord.from_annotation(main_connection.live_object)
-    survivor = None
-    if values.policy and not main_connection.live_object:
-        survivor = _record_of_protection(await read_live_object(api, main.policy))
-    last = record_or_default(main_connection, values, survivor)
-    follows_policy = values.policy and not values.mode
-    # The second case is a connection whose first Job was cut off.
-    begins = not main_connection.live_object or (last.policy is None and not last.mode)
-    creates = values.mode in (ConnectMode.OBSERVE, ConnectMode.PROTECT) or (
-        follows_policy and begins
-    )
-    wanted = [main_connection]
-    notes = []
+def _marked_unfinished(change: ObjectChange) -> ObjectChange:
+    """Return the change with a record that lacks the value `connect.policy`.
 
-    def stays_absent(obj: Json) -> None:
-        notes.append(f"{kind_and_name(obj)} stays absent. To create it, set connect.mode=protect")
-
-    async def add_policy(manifest: Json) -> None:
-        before = await read_live_object(api, manifest)
-        candidate = ManagedObject(
-            header_of(manifest), before, flatten(manifest["spec"]), flatten(values.defrag_policy)
-        )
-        # A deleted policy returns without a mode only if the values have settings for it.
-        if before or creates or (follows_policy and candidate.fields_from_values):
-            wanted.append(candidate)
-        elif follows_policy or candidate.fields_from_values:
-            stays_absent(manifest)
-
-    await add_policy(main.policy)
-    try:
-        events_connection = await _connection(
-            api, events, shared | flatten(values.events_connection)
-        )
-        # Keep an existing one. Create one only if that etcd was reached, and objects are being created anyway.
-        if events_connection.live_object or (
-            events_connection.fields_from_host and (creates or not main_connection.live_object)
-        ):
-            wanted.append(events_connection)
-            await add_policy(events.policy)
-        elif events_connection.fields_from_host:
-            stays_absent(events.connection)
-    except Forbidden as error:
-        notes.append(f"warning: the objects of an etcd for Events are not written: {error}")
-    changes = [decide(main_connection, values, last)]
-    # Every record says whether the main connection is protected, because the policy's outlasts its deletion.
-    trial = not changes[0].record.protects_without_mode
-    for candidate in wanted[1:]:
-        main_record = record if candidate.live_object else last
-        change = decide(candidate, values, record_or_default(candidate, values, main_record))
-        changes.append(replace(change, record=change.record.model_copy(update={"trial": trial})))
-    return changes, notes
-
-
-def _record_of_protection(policy: Json) -> LastAppliedRecord | None:
-    """Return the record of a policy whose connection is gone, if it shows a protected installation.
-
-    The connection is then made again with protection. Neither the values nor Helm can tell that case from a
-    first install: reused values have `policy: true` in both, and Argo CD renders every sync as an install.
+    Without a mode, a Job creates the policy only in a first install. If this Job dies before it has done so,
+    the next one sees by the missing value that the first install is still under way.
     """
-    record = LastAppliedRecord.from_annotation(policy)
-    if record is None or not record.protects_without_mode:
-        return None
-    # A Job of 0.12.0 drops `trial` from the record, but leaves the trial's dry run. A dry run that a person has
-    # set says nothing about the connection.
-    is_dry = record.replaced.get("dryRun", CHART_MANAGER in field_managers(policy, "dryRun"))
-    return None if is_dry else record
+    return replace(change, record=change.record.model_copy(update={"policy": None}))
 
 
-async def _connection(api: KubeApi, etcd: EtcdObjects, values: SpecFields) -> ManagedObject:
-    """Read an EtcdConnection, and sort its fields by their source."""
-    fields = flatten(etcd.connection["spec"])
-    host_fields = {
-        path: value for path, value in fields.items() if path not in (*ACTION_FIELDS, *etcd.flags)
-    }
-    return ManagedObject(
-        header_of(etcd.connection),
-        await read_live_object(api, etcd.connection),
-        {path: fields[path] for path in ACTION_FIELDS},
-        values,
-        host_fields if etcd.cluster_id else None,
-        etcd.flags,
-    )
-
-
-async def _validate(api: KubeApi, change: ObjectChange, outcome: str) -> None:
+async def _validate(api: KubeApi, change: ObjectChange, outcome_if_refused: str) -> None:
     """Have the API server check the result in a dry run. Raises InvalidInput.
 
     The CRD's rules cannot parse a schedule, so that is checked here.
     """
-    wanted = change.managed
+    managed = change.managed
     spec = nest(change.resulting_fields)
-    ref = ref_of(change.managed)
+    ref = ref_of(managed)
     try:
-        if wanted.live_object:
+        if managed.live_object:
             await api.merge(
-                ref, {"spec": merge_patch(nest(wanted.live_fields), spec)}, dry_run=True
+                ref, {"spec": merge_patch(nest(managed.live_fields), spec)}, dry_run=True
             )
         else:
             await api.apply(
-                ref.resource, ref.namespace, {**wanted.header, "spec": spec}, dry_run=True
+                ref.resource, ref.namespace, {**managed.header, "spec": spec}, dry_run=True
             )
-        if "schedule" in spec and any(
-            is_below(path, "schedule") for path in wanted.fields_from_values
-        ):
+        values_set_schedule = any(is_below(path, "schedule") for path in managed.fields_from_values)
+        if "schedule" in spec and values_set_schedule:
             parse_schedule(spec["schedule"].get("cron", ""), spec["schedule"].get("timezone", ""))
     except (Rejected, InvalidInput) as error:
-        raise InvalidInput("", f"{outcome}. {kind_and_name(wanted.header)}: {error}") from None
+        raise InvalidInput(
+            "", f"{outcome_if_refused}. {kind_and_name(managed.header)}: {error}"
+        ) from None

@@ -1,7 +1,10 @@
-"""Defines the chart's values as its Job gets them, and the Job's *record* of what it has applied.
+"""Defines the Helm chart's values as the chart's Job gets them, and the Job's record of what it has applied.
 
-The record is an annotation on each object, and later releases read it. A *field* is a path below `spec`, such
-as `schedule.cron`.
+The Job writes the values into EtcdConnections and EtcdDefragPolicies. It sees only the current values, yet it
+must undo one that was removed, as in a rollback. So each Job leaves a record for the next, as an annotation on
+each object. Jobs of earlier and later releases read that record too, so its keys and their meaning must stay.
+
+A field of a spec is named by its path, such as `schedule.cron`.
 """
 
 from __future__ import annotations
@@ -39,21 +42,21 @@ class ConnectMode(StrEnum):
 
 
 class ChartRevision(BaseModel):
-    """The operator's Deployment, and the `hash` that labels it in the chart's revision that has made this Job.
-
-    With `custom_roles`, the user provides the Job's rights.
-    """
+    """Identifies the revision of the Helm release that has created this Job."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", alias_generator=to_camel)
 
     namespace: str = Field(min_length=1)
     name: str = Field(min_length=1)
+    """The name of the operator's Deployment, which is in `namespace`."""
     hash: str
+    """The hash with which this revision labels that Deployment."""
     custom_roles: bool = False
+    """Whether the user provides the Job's RBAC roles (`rbac.create=false`)."""
 
 
 class OverriddenField(BaseModel):
-    """Another owner's setting that `off` has replaced."""
+    """A setting of a person or another tool that the mode `off` has replaced, with its field managers."""
 
     model_config = ConfigDict(frozen=True)
 
@@ -88,35 +91,50 @@ class ChartValues(BaseModel):
 
 
 class LastAppliedRecord(BaseModel):
-    """The record on each object. By it, the next Job sees which value has changed, and undoes a removed one."""
+    """What a Job has applied to one object. The next Job sees by it which values have changed or are gone."""
 
     model_config = ConfigDict(frozen=True)
 
+    # What the Job was asked for.
     mode: ConnectMode = ConnectMode.UNSET
     policy: bool | None = None
-    """`connect.policy` when `connect.mode` was last unset, and None if every Job has had a mode.
-
-    Unless it is true, a Job of 0.12.0 without a mode turns everything on. So a trial records true as well.
-    """
+    """`connect.policy` when there was last no mode. None if there always was one, or no Job has finished."""
     trial: bool = False
-    """Whether the installation is unprotected without a mode, although `policy` is true."""
+    """Whether the installation only measures and makes dry runs while its values name no mode.
+
+    `policy=False` cannot express that, because after a rollback to release 0.12.0, a Job without a mode would
+    then turn everything on. So a trial records both `policy=True` and `trial=True`.
+    """
     values: SpecFields = {}
+    """The fields that the chart's values have asked for in this object."""
+
+    # How to undo it.
     replaced: SpecFields = {}
-    """What each field would be without the mode and the values; None for unset."""
+    """What each field that the Job has changed becomes again without the values. None means unset.
+
+    For example, {"compaction.interval": "5m"} if a value has changed that interval from 5m to 1m.
+    """
     on_request: bool = False
-    """Whether this policy would not exist without the mode or the values."""
+    """Whether this is a policy that was created only for a mode or a value. It is suspended once those go."""
+
+    # What has come from other sources than the values.
     found: SpecFields = {}
-    """The fields that were read from the host, such as the endpoints."""
+    """The fields read from the control-plane host, such as the endpoints. The next Job looks for changes."""
     inherited: SpecFields = {}
-    """What `connect` or an earlier release's Job had set before the first record."""
+    """The fields that `etcdmaint connect`, or a Job of a release without records, had set before any record.
+
+    A different value from that command is a person's later change, which the Job respects.
+    """
     flags: SpecFields = {}
-    """The fields that `connect.extraArgs` had before the first record. They are not applied again."""
+    """The fields that `connect.extraArgs` had set before any record. They are not applied again."""
     applied_flags: SpecFields = {}
-    """The other fields of `connect.extraArgs`, which count as values."""
+    """The fields that `connect.extraArgs` has added or changed since. They are applied like values."""
+
+    # What the mode `off` leaves for later Jobs.
     overridden: dict[str, OverriddenField] = {}
-    """The settings of other owners that the mode `off` has replaced."""
+    """The settings of others that `off` has replaced. They are given back when it ends."""
     host_pending: bool = False
-    """`off` wrote the first record before the host was read, so `found` and `flags` are not known."""
+    """Whether `found` and `flags` are still missing, because `off` wrote this before the host was read."""
 
     @classmethod
     def from_annotation(cls, obj: Json) -> Self | None:
@@ -130,7 +148,12 @@ class LastAppliedRecord(BaseModel):
 
     @property
     def protects_without_mode(self) -> bool:
-        """Whether the installation is a protected one once its values name no mode."""
-        if self.policy is None:
+        """Whether the installation protects etcd once `connect.mode` is removed from its values.
+
+        Removing the mode restores what held before there was one. If there has always been a mode, there is
+        nothing to restore, so the last mode's settings stay.
+        """
+        has_always_had_a_mode = self.policy is None
+        if has_always_had_a_mode:
             return self.mode is ConnectMode.PROTECT
-        return self.policy and not self.trial
+        return self.policy is True and not self.trial

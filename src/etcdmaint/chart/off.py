@@ -1,10 +1,11 @@
-"""For `connect.mode=off`, stops the chart's objects from changing etcd, before the Job does anything else.
+"""Carries out the Helm chart's `connect.mode=off`, before the chart's Job does anything else.
 
-That needs only the Kubernetes API. So no unreachable etcd, invalid value or other owner of a field can delay
-it.
+That mode stops the chart's EtcdConnections and EtcdDefragPolicies from changing etcd: it unsets a connection's
+compaction and quota protection, and suspends a policy. This step needs only the Kubernetes API, so neither an
+unreachable etcd, nor an invalid value, nor another owner of a field can delay it.
 
-The *record* is an annotation in which the Job remembers what it has applied. A field's *owners* are its field
-managers. ACTION_FIELDS are those of a connection that make the operator change etcd.
+The earlier settings and their field managers go into the Job's record, an annotation on each object, so that a
+later Job can restore them.
 """
 
 from __future__ import annotations
@@ -45,21 +46,25 @@ async def turn_off(api: KubeApi, log: JobLog, values: ChartValues, objects: Sequ
 
     One failure does not stop the rest. The first failure is raised at the end.
     """
-    first, *rest = map(header_of, objects)
-    main = LastAppliedRecord.from_annotation(await read_live_object(api, first))
+    main_header, *other_headers = map(header_of, objects)
+    main_record = LastAppliedRecord.from_annotation(await read_live_object(api, main_header))
 
     async def attempt(header: Json) -> None:
         try:
-            wanted = ManagedObject(header, await read_live_object(api, header), {}, {})
+            live_object = await read_live_object(api, header)
         except Forbidden:
             return  # The Job reports that when it applies the other values.
-        if wanted.live_object and (
-            change := _switched_off(wanted, record_or_default(wanted, values, main))
-        ):
+        if not live_object:
+            return
+        # This step sets nothing but the fields for `off`, so it needs neither defaults nor values.
+        managed = ManagedObject(
+            header=header, live_object=live_object, preset_fields={}, fields_from_values={}
+        )
+        if change := _change_to_off(managed, record_or_default(managed, values, main_record)):
             print_change(log, change, await apply_change(api, change))
 
     failures = []
-    for header in (*rest, first):
+    for header in (*other_headers, main_header):
         try:
             await retry_on_conflict(partial(attempt, header))
         except EtcdmaintError as error:
@@ -68,38 +73,60 @@ async def turn_off(api: KubeApi, log: JobLog, values: ChartValues, objects: Sequ
         raise failures[0]
 
 
-def _switched_off(managed: ManagedObject, last_record: LastAppliedRecord) -> ObjectChange | None:
-    """Return the change that turns off the fields that are on, or None if none is.
-
-    Its record remembers their values and owners, so that a later Job can restore them.
-    """
+def _change_to_off(managed: ManagedObject, last_record: LastAppliedRecord) -> ObjectChange | None:
+    """Return the change that turns off the fields that are on, or None if none is."""
     live = managed.live_fields
-    switched: SpecFields = {
+    off_fields: SpecFields = {
         path: OFF_VALUES[path] for path in ACTION_FIELDS if is_action_on(live.get(path))
     }
     if managed.is_policy and not live.get("suspend"):
-        switched["suspend"] = OFF_VALUES["suspend"]
-    if not switched:
+        off_fields["suspend"] = OFF_VALUES["suspend"]
+    if not off_fields:
         return None
-    overridden = values_and_managers(
-        managed, switched.keys() & fields_set_by_others(managed, last_record).keys()
+
+    record = _record_with_earlier_settings(managed, last_record, off_fields)
+    new_spec = {path: value for path, value in (live | off_fields).items() if value is not None}
+    managers = {path: field_managers(managed.live_object, path) for path in live}
+    # Server-side apply removes what its manager leaves out, so the Job repeats the fields that it owns already.
+    fields_to_apply = {
+        path: value
+        for path, value in new_spec.items()
+        if path in off_fields or CHART_MANAGER in managers[path]
+    }
+    return ObjectChange(
+        managed=managed,
+        record=record,
+        # An apply removes a field only for its last owner, so a first request makes the Job the only one.
+        take_over_from={path: managers[path] for path in off_fields if path in live},
+        # That request stores the record too, or a Job that dies after it would lose the earlier owners.
+        record_during_takeover=record,
+        fields_to_apply=fields_to_apply,
+        resulting_fields=new_spec,
+        conflicts=[],
     )
-    replaced = {path: live.get(path) for path in switched} | last_record.replaced
-    # `replaced` is what each field becomes again after `off`. `overridden` has those of other owners, who get
-    # them back. `host_pending` marks a first record, which lacks what a later Job reads from the host.
-    record = last_record.model_copy(
+
+
+def _record_with_earlier_settings(
+    managed: ManagedObject, last_record: LastAppliedRecord, off_fields: SpecFields
+) -> LastAppliedRecord:
+    """Return the last record, extended by what a later Job needs in order to undo `off_fields`."""
+    live = managed.live_fields
+    paths_of_others = off_fields.keys() & fields_set_by_others(managed, last_record).keys()
+    settings_of_others = values_and_managers(managed, paths_of_others)
+
+    # What each field becomes again without the chart's values. That is its live setting, unless the record has
+    # one from before the values were applied. But what a person or another tool has set since is newer.
+    to_restore = {path: live.get(path) for path in off_fields}
+    to_restore |= last_record.replaced
+    to_restore |= {path: live[path] for path in settings_of_others}
+
+    # A first record lacks the fields that are read from the control-plane host, so a later step must add them.
+    is_first_record = LastAppliedRecord.from_annotation(managed.live_object) is None
+    return last_record.model_copy(
         update={
             "mode": ConnectMode.OFF,
-            "replaced": replaced | {path: live[path] for path in overridden},
-            "overridden": last_record.overridden | overridden,
-            "host_pending": last_record.host_pending
-            or LastAppliedRecord.from_annotation(managed.live_object) is None,
+            "replaced": to_restore,
+            "overridden": last_record.overridden | settings_of_others,
+            "host_pending": last_record.host_pending or is_first_record,
         }
     )
-    result = {path: value for path, value in (live | switched).items() if value is not None}
-    our_paths = {
-        path for path in live if CHART_MANAGER in field_managers(managed.live_object, path)
-    } | switched.keys()
-    applied = {path: value for path, value in result.items() if path in our_paths}
-    taken = {path: field_managers(managed.live_object, path) for path in switched if path in live}
-    return ObjectChange(managed, record, taken, applied, result, [], record_during_takeover=record)

@@ -1,22 +1,18 @@
-"""Finds the fields that a person or another tool has set in the chart's objects. Pure.
+"""Finds the fields that a person or another tool has set in the Helm chart's objects. Does no I/O.
 
-Those are the *other owners*, by `metadata.managedFields`. The chart's Job leaves their settings alone, or
-reports a conflict. Only the mode `off` (the chart's value connect.mode) overrides them, because it promises
-that etcd is not changed. It gives them back when it ends.
+The chart's Job must not silently undo what others have set, so it reads from `metadata.managedFields` who owns
+each field of a spec. The Job itself writes as CHART_MANAGER, and the command `etcdmaint connect` as
+FIELD_MANAGER.
 
-`managed` is the object: `managed.live_object` as the API server has it now, and `managed.live_fields` the
-fields of that spec by path.
-`last_record` is the record in which the last Job has stored what it applied.
-
-The Job writes as CHART_MANAGER, and `etcdmaint connect` as FIELD_MANAGER. `last_record.inherited` is
-what the latter had set before the first record.
-A *patch* is another owner's setting from after the Job applied a value.
+`connect.mode=off` promises that etcd is not changed, so it overrides even the settings of others. The Job notes
+them in its record, an annotation on the object, and gives them back when that mode ends.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from etcdmaint.chart.change import (
     ManagedObject,
@@ -36,38 +32,37 @@ from etcdmaint.chart.model import (
 from etcdmaint.kube.resources import FIELD_MANAGER
 
 
+class OverridesByOff(NamedTuple):
+    """The settings of others that the mode `off` has replaced, by their path."""
+
+    ending: dict[str, list[Owner]]
+    """The fields that get their earlier setting back now, with the field managers that own them afterwards."""
+    in_force: dict[str, OverriddenField]
+    """The settings that stay replaced, and so stay in the record."""
+
+
 def fields_set_by_others(
     managed: ManagedObject, last_record: LastAppliedRecord
 ) -> dict[str, set[str]]:
-    """The fields that a person or another tool has set, with their managers."""
-    return {
-        path: managers
-        for path, value in managed.live_fields.items()
-        if (
-            managers := _other_owners(
-                path, value, field_managers(managed.live_object, path), last_record
-            )
-        )
-    }
+    """Return the fields that a person or another tool has set, with their field managers."""
+    others = {}
+    for path, value in managed.live_fields.items():
+        managers = field_managers(managed.live_object, path)
+        if managers == {FIELD_MANAGER} and _is_later_cli_change(path, value, last_record):
+            others[path] = managers
+        elif foreign_managers := managers - {FIELD_MANAGER, CHART_MANAGER}:
+            others[path] = foreign_managers
+    return others
 
 
-def _other_owners(
-    path: str, value: object, managers: set[str], last_record: LastAppliedRecord
-) -> set[str]:
-    """Return those of a field's managers that count as other owners.
+def _is_later_cli_change(path: str, value: object, last_record: LastAppliedRecord) -> bool:
+    """Return whether a field that only FIELD_MANAGER owns counts as a person's setting.
 
-    FIELD_MANAGER may be a person's `etcdmaint connect`. But the Jobs of earlier releases wrote under that name
-    too, also to other owners' fields. So it counts only if it is the field's sole manager, and the value is not
-    `inherited` from before the first record. It never counts for the endpoints, which the Job takes from the
-    host again.
+    The Jobs of earlier releases wrote under that name too. The first record lists as `inherited` what the name
+    owned by then, so only a different value shows that a person has run `etcdmaint connect` since. The
+    endpoints never count, because the Job reads them from the control-plane host each time.
     """
-    if (
-        managers == {FIELD_MANAGER}
-        and last_record.inherited.get(path) != value
-        and path != "endpoints"
-    ):
-        return managers
-    return managers - {FIELD_MANAGER, CHART_MANAGER}
+    return last_record.inherited.get(path) != value and path != "endpoints"
 
 
 def describe_conflict(managed: ManagedObject, managers: set[str], path: str, value: object) -> str:
@@ -77,29 +72,35 @@ def describe_conflict(managed: ManagedObject, managers: set[str], path: str, val
     return f"{who} has set spec.{path} to {json.dumps(managed.live_fields[path])}, but the values {asked}"
 
 
-def displaced_by_rule(managed: ManagedObject, kept: SpecFields, fields: SpecFields) -> SpecFields:
-    """Return the fields of a rule that must stay unset, because a patch in `kept` has replaced them.
+def displaced_by_rule(
+    managed: ManagedObject, *, patched: SpecFields, patchable: SpecFields
+) -> SpecFields:
+    """Return the fields of a policy's rule that must stay unset (None), although the values ask for them.
 
-    `rule.all` and the thresholds exclude each other, so a patch that sets one has removed the other.
-    `fields` are the settings that the values ask for and that yield to a patch. `kept` are those of them that
-    another owner has set differently.
+    `rule.all` and the thresholds exclude each other. If the values set a threshold and a person switches to
+    `rule.all`, that person has to remove the threshold, and putting it back would make the rule invalid.
+
+    `patchable` are the values that others may change, and `patched` those of them that others have changed.
     """
-    removed = [
-        path for path in fields if is_below(path, "rule") and path not in managed.live_fields
-    ]
-    patched = [path for path in kept if is_below(path, "rule")]
-    return {path: None for path in removed for other in patched if "rule.all" in (path, other)}
+    patched_in_rule = [path for path in patched if is_below(path, "rule")]
+    displaced: SpecFields = {}
+    for path in patchable:
+        was_removed = is_below(path, "rule") and path not in managed.live_fields
+        excludes_a_patch = bool(patched_in_rule) if path == "rule.all" else "rule.all" in patched
+        if was_removed and excludes_a_patch:
+            displaced[path] = None
+    return displaced
 
 
 def values_and_managers(managed: ManagedObject, paths: Iterable[str]) -> dict[str, OverriddenField]:
-    """What to record of other owners' fields before `off` replaces them."""
+    """Return the current values and owners of these fields, to be recorded before `off` replaces them."""
     return {
         path: OverriddenField(
             value=managed.live_fields[path],
             owners=[
-                o
-                for o in owners_with_operations(managed.live_object, path)
-                if o[0] != CHART_MANAGER
+                (manager, operation)
+                for manager, operation in owners_with_operations(managed.live_object, path)
+                if manager != CHART_MANAGER
             ],
         )
         for path in sorted(paths)
@@ -107,20 +108,22 @@ def values_and_managers(managed: ManagedObject, paths: Iterable[str]) -> dict[st
 
 
 def split_overridden_fields(
-    last_record: LastAppliedRecord, others: dict[str, set[str]], required: SpecFields
-) -> tuple[dict[str, list[Owner]], dict[str, OverriddenField]]:
-    """Sort the fields that `off` has overridden into those that go back to their owners, and those that wait.
+    last_record: LastAppliedRecord, other_owners: dict[str, set[str]], enforced: SpecFields
+) -> OverridesByOff:
+    """Decide for each setting that `off` has replaced earlier whether it goes back to its owners now.
 
-    A field waits while the values require another setting. One that another owner has set since is dropped.
+    `enforced` are the fields that the chart's values, including the mode, demand now. A setting goes back
+    unless they demand a different one.
     """
-    returned = {}
-    waiting = {}
+    overrides = OverridesByOff(ending={}, in_force={})
     for path, earlier in last_record.overridden.items():
-        if path in others:
-            continue
-        if required.get(path, earlier.value) == earlier.value:
-            # If the values ask for the same setting, the Job stays an owner too.
-            returned[path] = earlier.owners + [(CHART_MANAGER, "Apply")] * (path in required)
+        if path in other_owners:
+            continue  # Someone has set the field again since, so the earlier setting is obsolete.
+        if path not in enforced:
+            overrides.ending[path] = list(earlier.owners)
+        elif enforced[path] == earlier.value:
+            # The values ask for the same setting, so the Job stays an owner too.
+            overrides.ending[path] = [*earlier.owners, (CHART_MANAGER, "Apply")]
         else:
-            waiting[path] = earlier
-    return returned, waiting
+            overrides.in_force[path] = earlier
+    return overrides

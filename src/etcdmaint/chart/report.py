@@ -1,4 +1,9 @@
-"""Builds the log of the chart's Job: what is on now, and where that differs from the values or the host."""
+"""Builds the log of the Helm chart's Job, which writes the chart's values into connections and policies.
+
+The Job keeps what people have set, so a spec can end up different from what a reader of the values expects. In
+the worst case, that reader believes that etcd is protected when it is not. So the log names each such
+difference, and says what is on or off.
+"""
 
 from __future__ import annotations
 
@@ -57,15 +62,19 @@ def enabled_action_fields(connection: Json) -> list[str]:
 def is_trial(changes: Sequence[ObjectChange]) -> bool:
     """Return whether these changes leave policies that make dry runs, and nothing that changes etcd."""
     policies = [each.resulting_fields for each in changes if each.managed.is_policy]
-    acts = any(
+    changes_etcd = any(
         is_action_on(each.resulting_fields.get(path)) for each in changes for path in ACTION_FIELDS
     )
-    return bool(policies) and all(each.get("dryRun") for each in policies) and not acts
+    return bool(policies) and all(each.get("dryRun") for each in policies) and not changes_etcd
 
 
 def describe_overridden_fields(change: ObjectChange) -> Iterator[str]:
-    """One sentence for each field that this change takes from other owners for `off`, and what follows."""
-    taken = {p: each for p, each in change.record.overridden.items() if p in change.take_over_from}
+    """Yield a warning for each setting of a person or a tool that this change replaces for the mode `off`."""
+    taken = {
+        path: earlier
+        for path, earlier in change.record.overridden.items()
+        if path in change.take_over_from
+    }
     for path, earlier in taken.items():
         managers = " and ".join(sorted({manager for manager, _ in earlier.owners}))
         yield f"{managers} had set spec.{path} to {json.dumps(earlier.value)}; connect.mode=off overrides that"
@@ -84,41 +93,57 @@ def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
 
 
 def describe_differences(change: ObjectChange, mode: ConnectMode, after: Json) -> Iterator[str]:
-    """One sentence for each setting that a reader of the values would not expect."""
-    wanted = change.managed
-    fields = flatten(after["spec"])
-    stated = [
-        *wanted.fields_from_values,
-        *change.kept_patches,
-        *(["rule"] if wanted.fields_from_values.get("rule.all") else []),
-    ]
-
-    def differing(expected: Json, source: str) -> Iterator[str]:
-        """Describe each field that is not as `expected`, unless the values or a warning already explain it."""
-        for path, value in expected.items():
-            if fields.get(path, False) != value and not is_below(path, *stated):
-                actual = json.dumps(fields[path]) if path in fields else "unset"
-                yield f"spec.{path} stays {actual}; {source} {json.dumps(value)}"
-
-    yield from differing(wanted.fields_from_host or {}, "this host gives")
-    yield from differing(wanted.fields_from_flags, "connect.extraArgs gives")
+    """Yield a sentence for each setting of `after`, the written object, that the values do not explain."""
+    managed = change.managed
+    # The Job has read these fields, such as the endpoints, from the files of its control-plane host.
+    yield from _describe_deviations(
+        change, after, managed.fields_from_host or {}, "this host gives"
+    )
+    yield from _describe_deviations(
+        change, after, managed.fields_from_flags, "connect.extraArgs gives"
+    )
     # In the modes `observe` and `off`, it is expected that nothing is on.
     if mode.is_passive:
         return
-    if mode or change.record.protects_without_mode:
-        running = dict.fromkeys(POLICY_STOP_FIELDS, False) if wanted.is_policy else {}
-        yield from differing(
-            wanted.preset_fields | running, "a new installation with protection has"
+
+    # Without a mode, an installation that has protected etcd before goes on doing so.
+    if mode is ConnectMode.PROTECT or change.record.protects_without_mode:
+        not_stopped = dict.fromkeys(POLICY_STOP_FIELDS, False) if managed.is_policy else {}
+        defaults = managed.preset_fields | not_stopped
+        yield from _describe_deviations(
+            change, after, defaults, "a new installation with protection has"
         )
-    elif still_on := (
-        ["defragmentation"] * makes_real_runs(after)
-        if wanted.is_policy
-        else enabled_action_fields(after)
-    ):
+    elif still_on := _enabled_actions(after, is_policy=managed.is_policy):
         yield (
             f"no mode is set, and this stays on: {', '.join(still_on)}. "
             "To turn it off, set connect.mode=off"
         )
-    protected = any(is_action_on(fields.get(path)) for path in PROTECTION_FIELDS)
-    if not (wanted.is_policy or protected or mode):
+    fields = flatten(after["spec"])
+    is_protected = any(is_action_on(fields.get(path)) for path in PROTECTION_FIELDS)
+    if mode is ConnectMode.UNSET and not managed.is_policy and not is_protected:
         yield "quota protection is off. To turn it on, set connect.mode=protect"
+
+
+def _describe_deviations(
+    change: ObjectChange, after: Json, expected: Json, source: str
+) -> Iterator[str]:
+    """Yield a sentence for each field of `after` that is not as `expected`. `source` says who expects it."""
+    from_values = change.managed.fields_from_values
+    # The user knows the fields in the values, and `describe_kept_patches` warns of those that others changed.
+    explained = [*from_values, *change.kept_patches]
+    if from_values.get("rule.all"):
+        explained.append(
+            "rule"
+        )  # `rule.all` excludes the thresholds, so their absence is no surprise.
+    fields = flatten(after["spec"])
+    for path, value in expected.items():
+        if fields.get(path, False) != value and not is_below(path, *explained):
+            actual = json.dumps(fields[path]) if path in fields else "unset"
+            yield f"spec.{path} stays {actual}; {source} {json.dumps(value)}"
+
+
+def _enabled_actions(obj: Json, *, is_policy: bool) -> list[str]:
+    """Return the names of the ways in which a policy or a connection changes etcd."""
+    if is_policy:
+        return ["defragmentation"] if makes_real_runs(obj) else []
+    return enabled_action_fields(obj)

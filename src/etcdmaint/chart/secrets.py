@@ -1,7 +1,12 @@
-"""Marks the Secrets that the chart's Job has made, and deletes them when its release is uninstalled.
+"""Marks the Secrets that the Helm chart's Job has made, and deletes them when its release is uninstalled.
 
-They are copies of the host's certificates for etcd, so the Job of the next install makes them again. The
-connections of the main etcd and of one for Events share them. Gateways read their certificates from the host.
+The Job copies a control-plane host's certificates for etcd into two Secrets. Helm does not know those, so a key
+to etcd would stay behind after an uninstall. Deleting them loses nothing, because the next install copies them
+again. But a person can have made Secrets of the same names, or can use ours in an EtcdConnection of their own,
+and such Secrets must stay.
+
+Field managers alone cannot tell. The Job writes EtcdConnections as CHART_MANAGER, but it writes Secrets as
+FIELD_MANAGER, just as a person's `etcdmaint connect` does. So the Job marks its Secrets with an annotation.
 """
 
 from __future__ import annotations
@@ -25,7 +30,10 @@ _CONNECTION_NAMES = ("kube-etcd", "kube-etcd-events")
 
 
 async def mark_secret(api: KubeApi, secret: Json, revision: ChartRevision, *, new: bool) -> None:
-    """Annotate a Secret that the Job has just written, if a Job has also created it."""
+    """Mark a Secret that the Job has just written as the chart's, unless it was someone else's before.
+
+    `new` says that this very write has created the Secret.
+    """
     if _is_marked(secret) or _other_writers(secret):
         return
     if new or await _is_younger_than_the_first_job(api, secret, revision):
@@ -37,19 +45,20 @@ async def mark_secret(api: KubeApi, secret: Json, revision: ChartRevision, *, ne
 async def _is_younger_than_the_first_job(
     api: KubeApi, secret: Json, revision: ChartRevision
 ) -> bool:
-    """Return whether the Secret was created while the release had its Job.
+    """Return whether an unmarked Secret was created after the release got its first Job.
 
-    The CronJob and the Jobs up to 0.12.0 mark nothing, and have the same field manager as a person's
-    `etcdmaint connect`. Only the age tells them apart: the release's ConfigMap comes with its first Job.
+    The chart may have made such a Secret all the same: its CronJob marks nothing, and neither did the Jobs up
+    to release 0.12.0. Only the age tells it from a Secret that a person had made before. The release's
+    ConfigMap is created together with the first Job, and so shows when that was.
     """
     try:
         config_map = await api.get(CONFIG_MAPS, revision.namespace, f"{revision.name}-connect")
     except (NotFound, Forbidden):
         return False
-    # Both are in UTC, to the second.
-    first_job: str = config_map["metadata"]["creationTimestamp"]
-    created: str = secret["metadata"]["creationTimestamp"]
-    return created >= first_job
+    # Both timestamps are in UTC and in the same format, so they can be compared as strings.
+    first_job_at: str = config_map["metadata"]["creationTimestamp"]
+    secret_created_at: str = secret["metadata"]["creationTimestamp"]
+    return secret_created_at >= first_job_at
 
 
 async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, release: str) -> None:
@@ -57,8 +66,11 @@ async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, release: str
 
     `release` is the name of the operator's Deployment, after which its Job's ServiceAccount is named.
     """
-    if accounts := set(await accounts_of_connect_jobs(api, namespace)) - {f"{release}-connector"}:
-        log.print_note(f"The Secrets stay for the Job of another release, run by {min(accounts)}.")
+    accounts = set(await accounts_of_connect_jobs(api, namespace))
+    if other_accounts := accounts - {f"{release}-connector"}:
+        log.print_note(
+            f"The Secrets stay for the Job of another release, run by {min(other_accounts)}."
+        )
         return
     connections = await _connections(api, namespace)
     for name in _SECRET_NAMES:
@@ -72,7 +84,8 @@ async def delete_secrets(api: KubeApi, log: JobLog, namespace: str, release: str
                     _ref(secret), resource_version=secret["metadata"]["resourceVersion"]
                 )
             except (Forbidden, Rejected) as error:
-                # An admission policy refuses each attempt, and a failed hook blocks the uninstall.
+                # Only warn: an admission policy would refuse a retry too, and this runs in a Helm hook, whose
+                # failure blocks the uninstall.
                 log.print_note(f"warning: Secret {namespace}/{name} stays: {error}")
             else:
                 log.print_line(f"Secret {namespace}/{name} deleted")
@@ -84,7 +97,7 @@ async def _connections(api: KubeApi, namespace: str) -> list[Json]:
         listed = await api.list(ETCD_CONNECTIONS, namespace)
     except NotFound:  # the kind itself is not installed
         return []
-    # A list has no managedFields.
+    # Our client drops managedFields from lists, so read each connection again.
     return [await api.get(ETCD_CONNECTIONS, namespace, each["metadata"]["name"]) for each in listed]
 
 
@@ -93,6 +106,7 @@ def _is_marked(secret: Json) -> bool:
 
 
 def _reason_to_keep(secret: Json, connections: Sequence[Json]) -> str | None:
+    """Return why the Secret must not be deleted, or None if it may be."""
     if not _is_marked(secret):
         return "the chart's Job has not made it"
     if writers := _other_writers(secret):
@@ -106,14 +120,16 @@ def _reason_to_keep(secret: Json, connections: Sequence[Json]) -> str | None:
 
 
 def _is_set_by_the_job(connection: Json, path: str) -> bool:
-    """Return whether only the Job has set this field. `etcdmaint connect` may have repeated it."""
+    """Return whether this is one of the chart's connections, and no person or tool has set this field in it."""
+    # A person's copy of the chart's connection can have the same managedFields, so the name counts too.
+    has_chart_name = connection["metadata"]["name"] in _CONNECTION_NAMES
+    # `etcdmaint connect` becomes a second owner if it merely repeats the Job's setting, so it is ignored.
     managers = field_managers(connection, path) - {FIELD_MANAGER}
-    # A copy of the connection can have the same managedFields.
-    return managers == {CHART_MANAGER} and connection["metadata"]["name"] in _CONNECTION_NAMES
+    return has_chart_name and managers == {CHART_MANAGER}
 
 
 def _other_writers(secret: Json) -> set[str]:
-    """Return the field managers of the Secret's data, other than etcdmaint."""
+    """Return the field managers of the Secret's data, other than the one that the Job writes Secrets as."""
     entries = secret["metadata"].get("managedFields") or ()
     writers = {each["manager"] for each in entries if "f:data" in nested_mapping(each, "fieldsV1")}
     return writers - {FIELD_MANAGER}

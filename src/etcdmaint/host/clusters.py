@@ -1,11 +1,10 @@
 """Derives from a host's configuration which etcd clusters it uses, and how a client reaches each.
 
-The *main* cluster is the one in the API server's --etcd-servers. Other clusters store single resources, such as
-Events, by --etcd-servers-overrides. `known_places` is the caller.
-
-A *profile* says where one installer, such as kubeadm or k3s, keeps its files on a host.
-`ProgramSettings` are the flags of one program; a `member` without flags means that this host runs none.
-`member.serves(urls)` says that one of those addresses leads to it.
+This spares a user on a control-plane host from typing endpoints and certificate paths. The main cluster is the
+one in the API server's --etcd-servers. Others store single resources, such as Events, by
+--etcd-servers-overrides. The host may run a member of each, or none, so the members' own flags are matched to
+those addresses. Where no flag says anything, the host's profile gives the defaults of its installer, such as
+kubeadm or k3s.
 """
 
 from __future__ import annotations
@@ -24,6 +23,8 @@ from etcdmaint.host.root import exists
 from etcdmaint.host.settings import ProgramSettings
 
 EVENTS_RESOURCE = "/events"
+_NO_MEMBER = ProgramSettings()
+"""Stands for a member that this host does not run. It has no flags, so each lookup in it finds nothing."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,24 +55,28 @@ def main_member(host: HostConfiguration) -> ProgramSettings:
     for member in host.members:
         if member.is_reached_at(servers):
             return member
-    # No member has one of those addresses. Take the first that does not belong to another cluster. If the
-    # addresses are local they are a proxy, and an override may lead past it to the main cluster.
-    remote = not all(each.is_local for each in servers)
-    override_urls = [url for urls in host.api_server.overrides.values() for url in urls if remote]
-    return next(
-        (m for m in host.members if not (_named_events(m) or m.is_reached_at(override_urls))),
-        ProgramSettings(),
-    )
+    # No member has one of those addresses, for example because the API server goes through a proxy. So take
+    # the first member that does not belong to another cluster. An override normally points at another cluster.
+    # But behind a local proxy, it may just as well bypass the proxy to the main cluster, and proves nothing.
+    may_use_local_proxy = all(each.is_local for each in servers)
+    override_urls = [url for urls in host.api_server.overrides.values() for url in urls]
+    other_cluster_urls = [] if may_use_local_proxy else override_urls
+    for member in host.members:
+        if not (_is_named_for_events(member) or member.is_reached_at(other_cluster_urls)):
+            return member
+    return _NO_MEMBER
 
 
 def main_cluster(host: HostConfiguration) -> HostCluster:
     """Describe the main cluster. The profile's defaults fill in what the configuration does not name."""
     member = main_member(host)
     cluster = _cluster(host, member, host.api_server.urls("--etcd-servers"))
-    if host.members or not cluster.endpoints:  # An external etcd is not the installer's.
-        usual = host.path(host.profile.etcd_data_dir) if host.profile.etcd_data_dir else None
+    is_external = not host.members and bool(cluster.endpoints)
+    # An etcd on other hosts was not set up by this host's installer, so that installer's paths do not apply.
+    if not is_external:
+        default_dir = host.path(host.profile.etcd_data_dir) if host.profile.etcd_data_dir else None
         installer = installer_on(host, member)
-        cluster = replace(cluster, data_dir=cluster.data_dir or usual, installer=installer)
+        cluster = replace(cluster, data_dir=cluster.data_dir or default_dir, installer=installer)
     return replace(
         cluster,
         metrics=cluster.metrics or tuple(map(Endpoint.parse, host.profile.metrics_urls)),
@@ -86,15 +91,15 @@ def other_clusters(host: HostConfiguration) -> dict[str, HostCluster]:
     servers = host.api_server.urls("--etcd-servers")
     urls_by_resource = host.api_server.overrides
     if not servers:
-        # A host that runs only etcd.
-        urls_by_resource.setdefault(
-            EVENTS_RESOURCE, _own_urls(next(filter(_named_events, host.members), ProgramSettings()))
-        )
+        # The host runs no API server that could name an etcd for Events, so go by the members' file names.
+        events_member = next(filter(_is_named_for_events, host.members), _NO_MEMBER)
+        urls_by_resource.setdefault(EVENTS_RESOURCE, _preferred_client_url(events_member))
     clusters = {}
     for resource, urls in urls_by_resource.items():
-        if urls and not main.is_reached_at(urls) and set(urls).isdisjoint(servers):
-            member = next((m for m in host.members if m.is_reached_at(urls)), ProgramSettings())
-            # Controllers keep their Leases in another etcd.
+        leads_to_main = main.is_reached_at(urls) or not set(urls).isdisjoint(servers)
+        if urls and not leads_to_main:
+            member = next((each for each in host.members if each.is_reached_at(urls)), _NO_MEMBER)
+            # Controllers keep their Leases in the main cluster, so a pause of this one spares them.
             probes = replace(_probes(host, member, urls), api_server=False)
             setup = member_setup_of(host, member, is_main=False)
             clusters[resource] = replace(_cluster(host, member, urls), probes=probes, setup=setup)
@@ -112,9 +117,14 @@ def client_files(host: HostConfiguration) -> tuple[Path, Path, Path]:
         PurePath(host.profile.ca),
     )
     authorities = [host.path(each) for each in named if each]
-    pairs = [(host.path(c), host.path(k)) for c, k in _client_pairs(host, member) if c and k]
-    pair = next((each for each in pairs if all(map(exists, each))), pairs[0])
-    return (next(filter(exists, authorities), authorities[0]), *pair)
+    pairs = [
+        (host.path(certificate), host.path(key))
+        for certificate, key in _client_pairs(host, member)
+        if certificate and key
+    ]
+    certificate_file, key_file = next((pair for pair in pairs if all(map(exists, pair))), pairs[0])
+    ca_file = next(filter(exists, authorities), authorities[0])
+    return ca_file, certificate_file, key_file
 
 
 def _client_pairs(
@@ -134,11 +144,16 @@ def _client_pairs(
 def _cluster(
     host: HostConfiguration, member: ProgramSettings, servers: list[Endpoint]
 ) -> HostCluster:
-    endpoints = servers if member.is_reached_at(servers) else _own_urls(member) or servers
+    """Describe the cluster that the API server reaches at `servers`, and whose member on this host is given."""
+    endpoints = servers
+    if not member.is_reached_at(servers):
+        # Those addresses may be a proxy's, or missing. Prefer the member's own, if this host runs one.
+        endpoints = _preferred_client_url(member) or servers
+    tls_endpoints = [each for each in endpoints if each.secure]
     prefix = host.api_server.flags.get("--etcd-prefix")
     directory = member.file("--data-dir")
     return HostCluster(
-        endpoints=tuple([each for each in endpoints if each.secure] or endpoints),
+        endpoints=tuple(tls_endpoints or endpoints),
         prefix=None if prefix is None else "/" + prefix.strip("/"),
         quota=member.quota,
         metrics=tuple(member.urls("--listen-metrics-urls", "--listen-client-http-urls")),
@@ -147,13 +162,13 @@ def _cluster(
     )
 
 
-def _own_urls(member: ProgramSettings) -> list[Endpoint]:
+def _preferred_client_url(member: ProgramSettings) -> list[Endpoint]:
     """Return at most one client address of the member. TLS is preferred, and then loopback."""
     urls = (each for each in member.client_urls if not each.is_unspecified)
     return sorted(urls, key=lambda each: (not each.secure, not each.is_local))[:1]
 
 
-def _named_events(member: ProgramSettings) -> bool:
+def _is_named_for_events(member: ProgramSettings) -> bool:
     """Whether the name of the member's file says that it is the etcd for Events."""
     return "events" in PurePath(member.source).name
 
@@ -161,9 +176,12 @@ def _named_events(member: ProgramSettings) -> bool:
 def _probes(
     host: HostConfiguration, member: ProgramSettings, endpoints: Sequence[Endpoint]
 ) -> Probes:
-    """Return the liveness probes that can restart the member. `found=()` means that there are none."""
-    # The member runs on another host, so its probes are unknown.
-    if not member.flags and not all(each.is_local for each in endpoints):
+    """Return the liveness probes that can restart the member while it is blocked by a defragmentation.
+
+    `liveness_probes=()` says that there are none. An empty `Probes()` says that they are unknown.
+    """
+    runs_on_another_host = not member.flags and not all(each.is_local for each in endpoints)
+    if runs_on_another_host:
         return Probes()
     if host.profile.etcd_in_controller_process or host.profile.pid_file_dir:
         # k3s and k0s do not run etcd in a Pod.

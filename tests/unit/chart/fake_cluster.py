@@ -3,9 +3,10 @@
 from unittest.mock import Mock
 
 from etcdmaint.chart.fields import flatten, nest
-from etcdmaint.chart.job import EtcdObjects, apply_values
+from etcdmaint.chart.job import apply_values
 from etcdmaint.chart.model import ChartValues
 from etcdmaint.chart.off import turn_off
+from etcdmaint.chart.plan import EtcdObjects
 from etcdmaint.chart.writes import KINDS
 from etcdmaint.kube.client import Conflict, Forbidden, Rejected
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, JOBS

@@ -9,9 +9,10 @@ them are written.
 
 from __future__ import annotations
 
-from etcdmaint.chart.job import EtcdObjects, apply_values
+from etcdmaint.chart.job import apply_values
 from etcdmaint.chart.model import ChartValues, ConnectMode
 from etcdmaint.chart.off import turn_off
+from etcdmaint.chart.plan import EtcdObjects
 from etcdmaint.chart.reachability import wait_for_operator
 from etcdmaint.chart.revision import is_release_at_job_revision
 from etcdmaint.chart.secrets import mark_secret
