@@ -11,7 +11,7 @@ import click
 
 from etcdmaint.cli.app import Commands, etcdmaint
 from etcdmaint.cli.exits import MEANINGS
-from etcdmaint.cli.source.connection import CONNECTION_OPTIONS
+from etcdmaint.cli.source.connection_flags import CONNECTION_OPTIONS
 from scripts.generate.page import table_head, table_row, write_or_check
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "command-line.md"

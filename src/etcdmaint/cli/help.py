@@ -6,7 +6,7 @@ from typing import Final
 
 import click
 
-from etcdmaint.cli.source.connection import CONNECTION_OPTIONS
+from etcdmaint.cli.source.connection_flags import CONNECTION_OPTIONS
 
 EXAMPLES: Final = {
     "status": {

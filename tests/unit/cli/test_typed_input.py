@@ -16,7 +16,7 @@ from etcdmaint.cli.commands.top import WriterRow, WritersReport, _Screen
 from etcdmaint.cli.options import SIZE
 from etcdmaint.cli.source.etcdctl_options import read_address_map, target_from
 from etcdmaint.cli.source.resource_names import resource_named
-from etcdmaint.cli.source.scanning import read_policy
+from etcdmaint.cli.source.scan_flags import read_policy
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.errors import InvalidInput
 from etcdmaint.observability.logging import _TextLine

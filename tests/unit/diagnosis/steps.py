@@ -288,7 +288,7 @@ TABLES = {
 
 # What `rescue` advises by itself, for each `return` of these functions.
 RESCUE = {
-    "_unsafe_advice": [unsafe("run this again with")],
+    "unsafe_version_advice": [unsafe("run this again with")],
     "_other_cause_advice": [
         Followed("test_a_member_that_runs_out_of_reach_is_named_and_stopped"),
         learner("etcdutl defrag", True),

@@ -35,11 +35,8 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.cli.source.scanning import (
-    ScanOptions,
-    encryption_config,
-    reading_cluster,
-)
+from etcdmaint.cli.source.scan_flags import encryption_config
+from etcdmaint.cli.source.scanning import ScanOptions, reading_cluster
 from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.quantities import format_count, format_duration, format_list, format_size
 

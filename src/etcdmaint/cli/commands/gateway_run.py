@@ -14,7 +14,7 @@ import click
 
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import FILE, option, with_other_help
-from etcdmaint.cli.source.connection import CONNECTION_OPTIONS
+from etcdmaint.cli.source.connection_flags import CONNECTION_OPTIONS
 from etcdmaint.errors import InvalidInput
 from etcdmaint.event_loop import run_in_new_loop
 from etcdmaint.quantities import format_count

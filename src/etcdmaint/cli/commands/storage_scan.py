@@ -13,13 +13,12 @@ from etcdmaint.cli.options import FILE, output_option
 from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD, READS_ETCD, EtcdSource, Flags, SourceRule
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.source.scan_flags import read_policy, with_scope
 from etcdmaint.cli.source.scanning import (
     ScanOptions,
     open_scan,
     print_nothing_found,
-    read_policy,
     show_scan_progress,
-    with_scope,
 )
 from etcdmaint.cli.storage.stored_object import CODES_OF_VALUES
 from etcdmaint.errors import EtcdmaintError, InvalidInput

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli.options import FILE, option, option_group
-from etcdmaint.cli.source.scanning import encryption_config, limit_rate
+from etcdmaint.cli.source.scan_flags import encryption_config, limit_rate
 from etcdmaint.host.static_pods import MANIFESTS
 
 if TYPE_CHECKING:

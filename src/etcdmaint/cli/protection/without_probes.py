@@ -1,9 +1,13 @@
-"""Prints the kubectl commands that remove the probes of etcd's StatefulSet, so that a rescue can finish.
+"""Prints the kubectl commands that remove the probes of etcd's StatefulSet, so that `rescue` can finish.
 
-`crash_loop` calls it. Without probes the Pods are replaced, which can lose data or remove members. Where that
-may happen, the risk is printed instead of the commands.
+A probe can keep restarting an etcd that is full or being defragmented, so that the rescue never gets to free
+space and disarm NOSPACE. Removing the probes ends that, but replaces all Pods, which can lose data or remove
+members. So the commands are printed only if `_risks` finds nothing. Otherwise the first risk is printed.
 
-A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
+One risk is a preStop hook. Bitnami's chart has one that runs a script in the image, which removes the member
+from etcd. Milvus uses the same hook with its own image, in which the script is usually empty. So any hook
+counts as a risk except Milvus', and for a release of its image that we do not know, the user is asked to read
+the script first.
 """
 
 from __future__ import annotations
@@ -24,11 +28,21 @@ from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube.pods.volume import data_volume
 
 _PRESTOP_SCRIPT = "/opt/bitnami/scripts/etcd/prestop.sh"
-# Bitnami's script removes the member. In github.com/milvus-io/bitnami-docker-etcd, it is empty at the tags of
-# _IMAGE_WITH_EMPTY_SCRIPT, and still Bitnami's at some with "debian".
+# Any tag or digest of milvusdb/etcd, in any registry, except tags with "debian": some of those still have
+# Bitnami's script.
 _MILVUS_IMAGE = re.compile(r"(.*/)?milvusdb/etcd([:@](?!.*debian).*)?")
-_IMAGE_WITH_EMPTY_SCRIPT = re.compile(
-    r"(.*/)?milvusdb/etcd:3\.5\.(0-r[1-7]|5-r[24]|14-r[1-3]|(1|4|15|16)-r1)"
+# The tags at which the script is empty in github.com/milvus-io/bitnami-docker-etcd.
+_TAGS_WITH_EMPTY_SCRIPT = (
+    *(f"3.5.0-r{number}" for number in range(1, 8)),
+    "3.5.1-r1",
+    "3.5.4-r1",
+    "3.5.5-r2",
+    "3.5.5-r4",
+    "3.5.14-r1",
+    "3.5.14-r2",
+    "3.5.14-r3",
+    "3.5.15-r1",
+    "3.5.16-r1",
 )
 
 
@@ -47,32 +61,8 @@ def advise_rescue_without_probes(
         return
     statefulset = pods.statefulset
     kubectl = pods.kubectl(connection.kubernetes)
-    # With a readiness probe that fails, the controller may never create the second Pod.
-    probes = dict.fromkeys(("livenessProbe", "readinessProbe", "startupProbe"))
-    container: dict[str, object] = {"name": pods.container, **probes}
-    if hooked_pods := {
-        image: pod.name for pod in statefulset.pods for image in _images_of_milvus(pod)
-    }:
-        # Remove the hook too. New Pods get the template's image, which may have another script.
-        container["lifecycle"] = {"preStop": None}
-    patch = json.dumps(
-        {"spec": {"template": {"spec": {"containers": [container]}}}}, separators=(",", ":")
-    )
-    offer = "You can rescue it without probes, which restarts all members"
-    # The hook matters only if there are several members.
-    if statefulset.pods[1:] and (
-        unknown := sorted(
-            each for each in hooked_pods if not _IMAGE_WITH_EMPTY_SCRIPT.fullmatch(each)
-        )
-    ):
-        show = f"{kubectl} exec {hooked_pods[unknown[0]]} --container={pods.container} -- cat {_PRESTOP_SCRIPT}"
-        offer = (
-            "A preStop hook may remove a member. Its script is empty in the releases of Milvus' image that "
-            f"etcdmaint knows, but it does not know {', '.join(unknown)}. Read it while etcd runs, with "
-            f"`{show}`. Only if it has nothing but comments, rescue etcd without probes, which restarts "
-            "all members"
-        )
-    print_note(f"{why}. {offer}:")
+    print_note(f"{why}. {_offer(pods, kubectl)}:")
+    patch = _patch_without_probes(pods)
     for line in (
         f"{kubectl} patch statefulset {statefulset.name} --patch={shlex.quote(patch)}",
         f"{kubectl} delete pod --ignore-not-found {' '.join(pod.name for pod in statefulset.pods)}",
@@ -83,49 +73,94 @@ def advise_rescue_without_probes(
             click.echo(f"   {line}", err=True)
 
 
-def _images_of_milvus(pod: EtcdPod) -> set[str]:
-    """Return etcd's images in the Pod's spec and status, if its preStop hook is Milvus' own script.
+def _patch_without_probes(pods: EtcdInPods) -> str:
+    """Return the JSON for `kubectl patch`, in which null removes a field."""
+    # The readiness probe goes too: while it fails, the controller may never create the second Pod.
+    probes = dict.fromkeys(("livenessProbe", "readinessProbe", "startupProbe"))
+    container: dict[str, object] = {"name": pods.container, **probes}
+    if any(_has_milvus_hook(pod) for pod in pods.statefulset.pods):
+        # Remove the hook too. New Pods get the template's image, which may have another script.
+        container["lifecycle"] = {"preStop": None}
+    return json.dumps(
+        {"spec": {"template": {"spec": {"containers": [container]}}}}, separators=(",", ":")
+    )
 
-    Return none for any other hook or image, or if a volume is mounted over the script.
-    """
+
+def _offer(pods: EtcdInPods, kubectl: str) -> str:
+    """Return the words before the commands, with a request to read the preStop script if it is unknown."""
+    pod_by_unknown_image = {
+        image: pod.name
+        for pod in pods.statefulset.pods
+        if _has_milvus_hook(pod)
+        for image in _etcd_images(pod)
+        if not _is_known_to_have_empty_script(image)
+    }
+    # The hook matters only if there are several members.
+    if len(pods.statefulset.pods) <= 1 or not pod_by_unknown_image:
+        return "You can rescue it without probes, which restarts all members"
+    images = sorted(pod_by_unknown_image)
+    pod_name = pod_by_unknown_image[images[0]]
+    show_script = f"{kubectl} exec {pod_name} --container={pods.container} -- cat {_PRESTOP_SCRIPT}"
+    return (
+        "A preStop hook may remove a member. Its script is empty in the releases of Milvus' image that "
+        f"etcdmaint knows, but it does not know {', '.join(images)}. Read it while etcd runs, with "
+        f"`{show_script}`. Only if it has nothing but comments, rescue etcd without probes, which restarts "
+        "all members"
+    )
+
+
+def _is_known_to_have_empty_script(image: str) -> bool:
+    return any(f"/{image}".endswith(f"/milvusdb/etcd:{tag}") for tag in _TAGS_WITH_EMPTY_SCRIPT)
+
+
+def _etcd_images(pod: EtcdPod) -> set[str]:
+    """Return the image of etcd's container as the Pod's spec and its status name it, which may differ."""
     container = etcd_container(pod.obj)
-    command = nested_mapping(container, "lifecycle", "preStop", "exec").get("command")
     statuses = nested_mapping(pod.obj, "status").get("containerStatuses") or ()
     spec_and_status = (each for each in (container, *statuses) if each["name"] == container["name"])
-    images = {each["image"] for each in spec_and_status if each.get("image")}
-    is_image_script = (
-        command == [_PRESTOP_SCRIPT] and not pod.volume_and_subpath(_PRESTOP_SCRIPT)[0]
-    )
-    # A runtime may report an image by its ID.
-    named = {each for each in images if not each.startswith("sha256:")}
-    return (
-        images if is_image_script and named and all(map(_MILVUS_IMAGE.fullmatch, named)) else set()
-    )
+    return {each["image"] for each in spec_and_status if each.get("image")}
+
+
+def _has_milvus_hook(pod: EtcdPod) -> bool:
+    """Return whether the Pod's preStop hook runs the script that comes with Milvus' image."""
+    command = nested_mapping(etcd_container(pod.obj), "lifecycle", "preStop", "exec").get("command")
+    if command != [_PRESTOP_SCRIPT]:
+        return False
+    volume_over_script, _ = pod.volume_and_subpath(_PRESTOP_SCRIPT)
+    if volume_over_script:
+        return False
+    # A runtime may report an image by its ID, which does not show whose it is.
+    image_names = {each for each in _etcd_images(pod) if not each.startswith("sha256:")}
+    return bool(image_names) and all(map(_MILVUS_IMAGE.fullmatch, image_names))
+
+
+def _stores_all_on_claims(pod: EtcdPod) -> bool:
+    """Return whether etcd's data and its write-ahead log are known to outlive the Pod."""
+    volumes = [data_volume(pod)]
+    if wal_dir := pod.settings.get("wal-dir"):
+        wal_volume, _ = pod.volume_and_subpath(wal_dir)
+        volumes.append(wal_volume)
+    return all("persistentVolumeClaim" in each for each in volumes)
 
 
 def _risks(pods: EtcdInPods, down: Collection[str]) -> Iterator[str]:
     """Yield each reason why replacing the Pods may do harm."""
     statefulset = pods.statefulset
+    has_several_members = len(statefulset.pods) > 1
     for pod in statefulset.pods:
-        wal_dir = pod.settings.get("wal-dir")
-        volumes = [data_volume(pod), *([pod.volume_and_subpath(wal_dir)[0]] if wal_dir else [])]
-        if not all("persistentVolumeClaim" in each for each in volumes):
+        if not _stores_all_on_claims(pod):
             yield "etcd's files are not known to be on a claim, so a new Pod may start empty"
-        # Bitnami's script restores if the other members are not healthy, and a full one is not.
-        restores = pod.settings.get("disaster-recovery", "").lower() in ("1", "yes", "true")
-        if restores and statefulset.pods[1:]:
+        # With this setting, Bitnami's start script restores a snapshot if the other members are not healthy,
+        # and a full member is not.
+        may_restore = pod.settings.get("disaster-recovery", "").lower() in ("1", "yes", "true")
+        if may_restore and has_several_members:
             yield "ETCD_DISASTER_RECOVERY may replace their data with a snapshot, at any restart"
         hook = nested_mapping(etcd_container(pod.obj), "lifecycle", "preStop")
-        if hook and statefulset.pods[1:] and not _images_of_milvus(pod):
+        if hook and has_several_members and not _has_milvus_hook(pod):
             yield "their preStop hook may remove each member from etcd, also when the probe restarts it"
-        if (
-            down
-            or nested_mapping(pod.obj, "status").get("phase") != "Running"
-            or pods.tunnels.pods_with_broken_tunnel
-        ):
+        is_running = nested_mapping(pod.obj, "status").get("phase") == "Running"
+        if down or not is_running or pods.tunnels.pods_with_broken_tunnel:
             yield "a Pod is down or out of reach, and may hold up the others"
-        if (
-            nested_mapping(pod.obj, "metadata", "labels").get("controller-revision-hash")
-            != statefulset.revision
-        ):
+        labels = nested_mapping(pod.obj, "metadata", "labels")
+        if labels.get("controller-revision-hash") != statefulset.revision:
             yield "the StatefulSet has a change that is not rolled out, which they would get too"

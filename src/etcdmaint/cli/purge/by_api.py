@@ -1,10 +1,10 @@
-"""The default method of `storage purge`: counts the objects in etcd, and deletes through the API server.
+"""Runs `storage purge` in its default way: counts the objects in etcd, and deletes them through the API server.
 
-The command calls `purge_by_api`. That proves that the API server uses this etcd, shows the objects, asks, and
-leaves the deletions to `purge.deletion.api_run`.
+The numbers come from etcd, but the deletions go wherever the kubeconfig leads. So before anything is deleted,
+we prove that this API server stores its objects in this etcd. Then we show the objects, ask, and delete.
 
-To delete a Pod or an object with finalizers, the API server first writes it again.
-`objects.rewritten_count` counts those. *Dependents* are the objects that the selected ones own.
+To delete a Pod or an object with finalizers, the API server first rewrites it with a deletionTimestamp. That
+takes space in etcd, and under NOSPACE it is refused, so such objects cannot be deleted then.
 """
 
 from __future__ import annotations
@@ -22,82 +22,122 @@ from etcdmaint.cli.purge.preview import Preview, deletion_question
 from etcdmaint.cli.purge.request import PurgeRequest
 from etcdmaint.cli.purge.result import PurgeReport
 from etcdmaint.cli.source.apiserver import check_etcd
-from etcdmaint.cli.source.scanning import reading_cluster
+from etcdmaint.cli.source.scanning import ClusterScan, reading_cluster
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Location
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.objects.finished import PODS
+from etcdmaint.purge.count import ObjectsToDelete, SelectionCount
 from etcdmaint.purge.deletion.api_deleter import ApiDeleter
 from etcdmaint.purge.deletion.api_run import PurgeByApi
 from etcdmaint.purge.deletion.disk_check import require_disk_room
 from etcdmaint.purge.deletion.purged_etcd import has_nospace
 from etcdmaint.purge.deletion.room import UNDER_NOSPACE
+from etcdmaint.purge.selection import Selection
 
 
 async def purge_by_api(request: PurgeRequest, rate: int) -> int:
-    """Count, ask and delete, at most `rate` objects a second. Return the exit code."""
+    """Count, ask and delete, at most `rate` objects a second. Return the exit code.
+
+    Each step adds its numbers to `request.result`, which is printed at the end.
+    """
     connection = request.connection
-    scope = request.scope
     result = request.result
-    async with reading_cluster(connection, scope) as etcd, connection.kubernetes.api() as api:
+    async with (
+        reading_cluster(connection, request.scope) as etcd,
+        connection.kubernetes.api() as api,
+    ):
         served = await require_served(api, *request.resource)
         selection = replace(request.selection, now=api.server_now(), namespaced=served.namespaced)
-        is_full = await has_nospace(etcd.cluster)
-        # The preview needs the values. Under NOSPACE, they also show which objects cannot be deleted.
-        keys_only = selection.needs_only_keys and not (is_full or request.has_preview)
-        async with reading_cluster(connection, scope, keys_only=keys_only) as counting_etcd:
-            count = await request.count(
-                counting_etcd, selection, served.kind, values_are_read=not keys_only
-            )
+        nospace_armed = await has_nospace(etcd.cluster)
+        count = await _count(request, selection, served.kind, nospace_armed=nospace_armed)
         objects = count.to_delete
-        examples = request.examples(objects) or request.examples(count.not_disposable.objects)
-        # If no object proves that the API server uses this etcd, `check_etcd` proves it or raises.
-        if not await _has_one_of(api, served, examples):
-            await check_etcd(connection, etcd.cluster, api, scope.keyspace)
-        result.warn_of_unread(has_keys=scope.chain is not None)
-        preview = Preview(request, count, (objects,))
-        # Under NOSPACE, etcd refuses the write that the API server needs to delete these objects.
-        blocked = objects.rewritten_count if is_full else 0
-        if result.dry_run or blocked == objects.count:
-            result.failed += Counter({UNDER_NOSPACE: blocked})
+        await _require_same_etcd(request, etcd, api, served, count)
+        result.warn_of_unread(has_keys=request.scope.chain is not None)
+
+        preview = Preview(request, count, to_delete=(objects,))
+        blocked_count = objects.rewritten_count if nospace_armed else 0
+        if result.dry_run or blocked_count == objects.count:
+            result.failed += Counter({UNDER_NOSPACE: blocked_count})
             return preview.as_result()
-        if blocked:
-            console.print_note(f"{blocked} cannot be deleted now: {UNDER_NOSPACE}")
+        if blocked_count:
+            console.print_note(f"{blocked_count} cannot be deleted now: {UNDER_NOSPACE}")
+
         deleter = ApiDeleter(api, served, SystemClock(), rate, result)
-        purging = PurgeByApi(
+        purge = PurgeByApi(
             etcd=purged_etcd(request, etcd),
             environment=CommandEnvironment(connection, etcd),
             deleter=deleter,
             result=result,
             history_seconds=request.history,
         )
-        # Without `relatives_revision`, the count has not read the dependents.
-        if count.relatives_revision is None:
-            await purging.find_dependents(served, request.namespace)
-        else:
-            await purging.use_dependents(served, count.relatives)
-        for warning in await require_disk_room(purging.etcd, objects):
-            console.print_note(f"warning: {warning}")
+        await _check_space(request, purge, served, count)
         preview.before_deletion()
-        if not request.yes:
-            # Pods are written again even if they could not be read.
-            rewritten = objects.count if request.resource == PODS else objects.rewritten_count
-            compacting = await purging.count_compactions(objects, rewritten)
-            if not console.confirm(deletion_question(max(objects.count / rate, 1), compacting)):
-                return ExitCode.FAILED
-        if blocked and request.is_for_people:
-            # The advice was printed above.
-            purging.nospace_message = "NOSPACE is armed."
-        rows = None if keys_only else objects.rows
+        if not (request.yes or await _confirm(request, purge, objects, rate)):
+            return ExitCode.FAILED
+
+        if blocked_count and request.is_for_people:
+            # The note above has the full advice, so the result need not repeat it.
+            purge.nospace_message = "NOSPACE is armed."
+        rows = objects.rows if count.values_are_read else None
         try:
-            await purging.delete(selection, count.revision, objects.tombstone_bytes, rows=rows)
+            await purge.delete(selection, count.revision, objects.tombstone_bytes, rows=rows)
         finally:
             result.unconfirmed = deleter.unanswered
             _advise_on_webhooks(result)
             console.show(result, request.style)
-    if is_full and result.deleted and not result.failed:
+    if nospace_armed and result.deleted and not result.failed:
         request.advise_rescue()
     return result.exit_code
+
+
+async def _count(
+    request: PurgeRequest, selection: Selection, kind: str, *, nospace_armed: bool
+) -> SelectionCount:
+    """Count the selected objects, on a connection of its own that reads only keys if those are enough."""
+    # The preview describes the values. Under NOSPACE, they also show which objects cannot be deleted.
+    needs_values = not selection.needs_only_keys or nospace_armed or request.has_preview
+    async with reading_cluster(
+        request.connection, request.scope, keys_only=not needs_values
+    ) as etcd:
+        return await request.count(etcd, selection, kind, values_are_read=needs_values)
+
+
+async def _require_same_etcd(
+    request: PurgeRequest, etcd: ClusterScan, api: KubeApi, served: Resource, count: SelectionCount
+) -> None:
+    """Raise unless the API server stores its objects in the etcd that was counted."""
+    # Any selected object can be the proof, also one that --disposable has left out.
+    examples = request.examples(count.to_delete) or request.examples(count.not_disposable.objects)
+    if not await _has_one_of(api, served, examples):
+        await check_etcd(request.connection, etcd.cluster, api, request.scope.keyspace)
+
+
+async def _check_space(
+    request: PurgeRequest, purge: PurgeByApi, served: Resource, count: SelectionCount
+) -> None:
+    """Tell `purge` what the objects own, and raise if a member's disk has no room for the deletions.
+
+    Kubernetes' garbage collector deletes those dependents too, and may rewrite them first, which takes space.
+    """
+    count_has_read_dependents = count.relatives_revision is not None
+    if count_has_read_dependents:
+        await purge.use_dependents(served, count.relatives)
+    else:
+        await purge.find_dependents(served, request.namespace)
+    for warning in await require_disk_room(purge.etcd, count.to_delete):
+        console.print_note(f"warning: {warning}")
+
+
+async def _confirm(
+    request: PurgeRequest, purge: PurgeByApi, objects: ObjectsToDelete, rate: int
+) -> bool:
+    """Ask whether to delete, and say how long that takes, with the compactions that make room on the way."""
+    # All Pods count as rewritten, also those that could not be read.
+    rewritten_count = objects.count if request.resource == PODS else objects.rewritten_count
+    compactions = await purge.count_compactions(objects, rewritten_count)
+    deletion_seconds = max(objects.count / rate, 1)
+    return console.confirm(deletion_question(deletion_seconds, compactions))
 
 
 def _advise_on_webhooks(result: PurgeReport) -> None:

@@ -1,8 +1,9 @@
-"""`storage purge --in-etcd`: counts the objects, asks, and deletes their keys in etcd itself.
+"""Runs `storage purge --in-etcd`: counts the objects, asks, and deletes their keys in etcd itself.
 
-No API server takes part, so this file makes checks of its own: that the resource may be deleted like that, that
-the key prefix is unambiguous, and that the members have the same data.
-`purge.deletion.etcd_run` carries out the deletions.
+This works without an API server, but also skips its authorization, admission and finalizers, and nothing
+confirms that the etcd is the right one. So this file first checks that the resource can do without those steps,
+that only one Kubernetes cluster uses this etcd, and that the members have the same data. Before the question,
+it prints which cluster is changed and what is skipped.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ask_any_voter, voter_clients
 from etcdmaint.health.consistency import require_same_data
 from etcdmaint.objects.finished import JOBS, PODS
+from etcdmaint.purge.count import SelectionCount
 from etcdmaint.purge.definitions import CustomResources, read_from_any
 from etcdmaint.purge.deletion.etcd_run import PurgeInEtcd
 from etcdmaint.purge.deletion.key_deleter import KeyDeleter
@@ -32,6 +34,7 @@ from etcdmaint.purge.safety.admission import deletion_hooks
 from etcdmaint.purge.safety.deletable import EVENTS, skipped_in_etcd
 from etcdmaint.storage.prefixes import detect_keyspace, nested_keyspaces
 
+# The built-in resources that may be deleted in etcd. No API server can be asked for their kinds.
 _KINDS: Final = {
     "configmaps": "ConfigMap",
     "events": "Event",
@@ -47,63 +50,87 @@ async def purge_in_etcd(request: PurgeRequest, rate: int | None, *, has_prefix: 
 
     `rate` limits the objects a second. `has_prefix` says that the user has given --storage-prefix.
     """
-    connection = request.connection
-    scope = request.scope
     result = request.result
-    # Refuse before connecting where possible. `_resource` checks again once it has looked for the CRD.
+    # Refuse before connecting where possible. `_look_up_resource` checks again once it has looked for the CRD.
     _require_deletable(request, is_defined=True)
-    async with reading_cluster(connection, scope) as etcd:
+    async with reading_cluster(request.connection, request.scope) as etcd:
         if not has_prefix:
-            await _require_one_tenant(etcd, scope.keyspace)
-        resource = await _resource(request, etcd)
-        are_events = request.resource == EVENTS
+            await _require_single_prefix(etcd, request.scope.keyspace)
+        resource = await _look_up_resource(request, etcd)
         await require_same_data(etcd.cluster, timeout=etcd.timeout, thorough=False)
-        clock = SystemClock()
+
         selection = replace(
-            request.selection, now=clock.now(), namespaced=resource.namespaced, readable=True
+            request.selection,
+            now=SystemClock().now(),
+            namespaced=resource.namespaced,
+            readable=True,
         )
+        # The count writes its numbers into `result`, and the deletions later add theirs.
         count = await request.count(etcd, selection, resource.kind)
-        objects = count.to_delete
-        result.warn_of_unread(has_keys=scope.chain is not None)
-        deleter = KeyDeleter(
-            etcd.cluster, clock, etcd.timeout, result, are_events=are_events, rate=rate
-        )
-        purge = PurgeInEtcd(
-            etcd=purged_etcd(request, etcd),
-            environment=CommandEnvironment(connection, etcd),
-            deleter=deleter,
-            result=result,
-            history_seconds=request.history,
-            plain_objects=objects,
-            nospace_armed=await has_nospace(etcd.cluster, etcd.timeout),
-        )
-        if objects.count and not are_events:
-            # Objects whose dependents Kubernetes' garbage collector writes again need more room. They move from
-            # `purge.plain_objects` to `purge.owners`.
-            await purge.set_owners_apart(resource, count.relatives)
-            request.name_examples(
-                purge.plain_objects if purge.plain_objects.count else purge.owners
-            )
-        preview = Preview(request, count, (purge.plain_objects, purge.owners))
+        result.warn_of_unread(has_keys=request.scope.chain is not None)
+        purge = await _plan_deletion(request, etcd, resource, count, rate)
+
+        # The preview prints what is selected, either as the command's result or before the question.
+        preview = Preview(request, count, to_delete=(purge.plain_objects, purge.owners))
         if result.dry_run or not result.to_delete:
             return preview.as_result()
-        warnings = await purge.check_disks()
+        disk_warnings = await purge.check_disks()
         preview.before_deletion()
         if request.is_for_people:
-            await _describe(request, etcd)
-        for warning in warnings:
+            await _print_cluster_and_skipped_checks(request, etcd)
+        for warning in disk_warnings:
             console.print_note(f"warning: {warning}")
-        if not request.yes:
-            needing_room = purge.owners if purge.owners.count else purge.plain_objects
-            compacting = await purge.count_compactions(needing_room)
-            if not console.confirm(deletion_question(purge.least_seconds, compacting)):
-                return ExitCode.FAILED
+        if not (request.yes or await _confirm(purge)):
+            return ExitCode.FAILED
+
         try:
             await purge.delete()
         finally:
             console.show(result, request.style)
-            _advise(request, is_full=purge.nospace_armed)
+            _advise(request, nospace_armed=purge.nospace_armed)
     return result.exit_code
+
+
+async def _plan_deletion(
+    request: PurgeRequest,
+    etcd: ClusterScan,
+    resource: Resource,
+    count: SelectionCount,
+    rate: int | None,
+) -> PurgeInEtcd:
+    """Return a purge that has the counted objects in two groups, to be deleted one after the other.
+
+    Deleting one of the `plain_objects` only writes a tombstone. Deleting one of the `owners` also makes
+    Kubernetes' garbage collector rewrite objects that it owns, which takes more space. Objects that can go in
+    neither group, such as a Job that has Pods, stay, and are counted in `request.result`.
+    """
+    are_events = request.resource == EVENTS
+    deleter = KeyDeleter(
+        etcd.cluster, SystemClock(), etcd.timeout, request.result, are_events=are_events, rate=rate
+    )
+    purge = PurgeInEtcd(
+        etcd=purged_etcd(request, etcd),
+        environment=CommandEnvironment(request.connection, etcd),
+        deleter=deleter,
+        result=request.result,
+        history_seconds=request.history,
+        plain_objects=count.to_delete,
+        nospace_armed=await has_nospace(etcd.cluster, etcd.timeout),
+    )
+    if count.to_delete.count and not are_events:
+        await purge.set_owners_apart(resource, count.relatives)
+        # The count's examples may be among the objects that now stay, so name those that are deleted first.
+        first_group = purge.plain_objects if purge.plain_objects.count else purge.owners
+        request.name_examples(first_group)
+    return purge
+
+
+async def _confirm(purge: PurgeInEtcd) -> bool:
+    """Ask whether to delete, and say how long that takes, with the compactions that make room on the way."""
+    # Owners take more space than plain objects, so the estimate is made for them if there are any.
+    costliest_group = purge.owners if purge.owners.count else purge.plain_objects
+    compactions = await purge.count_compactions(costliest_group)
+    return console.confirm(deletion_question(purge.least_seconds, compactions))
 
 
 def _require_deletable(request: PurgeRequest, *, is_defined: bool) -> None:
@@ -125,7 +152,7 @@ def _require_deletable(request: PurgeRequest, *, is_defined: bool) -> None:
         )
 
 
-async def _resource(request: PurgeRequest, etcd: ClusterScan) -> Resource:
+async def _look_up_resource(request: PurgeRequest, etcd: ClusterScan) -> Resource:
     """Return the resource with its kind. That of a custom resource is read from its CRD in etcd."""
     group, plural = request.resource
     scope = request.scope
@@ -138,7 +165,7 @@ async def _resource(request: PurgeRequest, etcd: ClusterScan) -> Resource:
     return Resource(group, "", plural, definition.kind, namespaced=definition.namespaced)
 
 
-async def _require_one_tenant(etcd: ClusterScan, keyspace: Keyspace) -> None:
+async def _require_single_prefix(etcd: ClusterScan, keyspace: Keyspace) -> None:
     """Raise InvalidInput if this etcd has Kubernetes objects below another prefix too.
 
     The detection that other commands use is not enough: it gives up after a while, and does not look inside a
@@ -146,7 +173,7 @@ async def _require_one_tenant(etcd: ClusterScan, keyspace: Keyspace) -> None:
     """
     member, _ = await ask_any_voter(etcd.cluster, lambda each: each.range(b"\0", serializable=True))
     detected = await detect_keyspace(member, keyspace)
-    # Each has a `root`, the prefix of one Kubernetes cluster (a *tenant*) that may share this etcd.
+    # Several Kubernetes clusters (tenants) may share one etcd, each with its own prefix (`root`).
     prefixes = [
         detected,
         *detected.tenants,
@@ -160,7 +187,7 @@ async def _require_one_tenant(etcd: ClusterScan, keyspace: Keyspace) -> None:
         )
 
 
-async def _describe(request: PurgeRequest, etcd: ClusterScan) -> None:
+async def _print_cluster_and_skipped_checks(request: PurgeRequest, etcd: ClusterScan) -> None:
     """Print which cluster is changed, which checks are skipped, and how to take a snapshot first."""
     cluster = etcd.cluster
     scope = request.scope
@@ -184,8 +211,7 @@ async def _describe(request: PurgeRequest, etcd: ClusterScan) -> None:
         names[_MAX_HOOKS_NAMED:] = [f"and {len(names) - _MAX_HOOKS_NAMED} more"]
     including = f", including {', '.join(names)}" if names else ""
     console.print_detail(f"Skipped: authorization, audit and admission{including}.")
-    # `are_in_another_etcd`: this etcd stores only some resources, and the webhooks' configurations are
-    # in another.
+    # An etcd that stores only some resources, such as Events, lacks the webhooks' configurations.
     if hooks.unreadable_count or hooks.are_in_another_etcd:
         why = (
             "this etcd does not have them"
@@ -200,12 +226,13 @@ async def _describe(request: PurgeRequest, etcd: ClusterScan) -> None:
         )
 
 
-def _advise(request: PurgeRequest, *, is_full: bool) -> None:
+def _advise(request: PurgeRequest, *, nospace_armed: bool) -> None:
     """Print what the user should know or run after the deletions."""
     result = request.result
     if result.deleted and request.resource != EVENTS:
         console.print_note("`kubectl get` can still show them until the API server has caught up")
-    if result.deleted + result.changed + result.failed.total() < result.to_delete:
+    attempted_count = result.deleted + result.changed + result.failed.total()
+    if attempted_count < result.to_delete:
         console.print_note("run the same command again to delete the rest")
-    elif result.deleted and is_full and not result.failed:
+    elif result.deleted and nospace_armed and not result.failed:
         request.advise_rescue()

@@ -1,10 +1,11 @@
 """Shows what a purge has selected, what stays, and what the deletion sets off.
 
-`by_api` and `in_etcd` print this preview before their question, or as the result of a dry run.
+A selector can match more than the user thinks, and Kubernetes also deletes what the objects own. So before its
+question, or as the result of a dry run, a purge sums up the objects by namespace, state, age and last write,
+and lists their finalizers and dependents. A dry run ends with advice on how to widen or narrow the selection.
 
-With --disposable, only objects whose deletion is known to set nothing off are deleted. The others are *kept*.
-`RULE_BY_RESOURCE` describes the kinds that this flag knows. *Dependents* are the objects that the
-selected ones own.
+With --disposable, only objects whose deletion is known to set nothing off are deleted. Several warnings are
+then left out, and the preview says instead why the other objects are kept.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdmaint.cli import console
 from etcdmaint.cli.purge.request import PurgeRequest
@@ -21,12 +22,12 @@ from etcdmaint.cli.purge.result import NAME_FORMAT, namespaced_name
 from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.purge.count import UNKNOWN, ObjectsToDelete, SelectionCount, count_labels
 from etcdmaint.purge.deletion.compaction_count import CompactionCount
-from etcdmaint.purge.label_counts import LabelBreakdown
+from etcdmaint.purge.label_counts import LabelBreakdown, Labels
 from etcdmaint.purge.last_write import CREATED_LATELY, NOT_DATED, UPDATED_LATELY, WRITTEN_EARLIER
 from etcdmaint.purge.safety.disposable import RULE_BY_RESOURCE, SECRETS, ObjectionReason, Resource
 from etcdmaint.quantities import format_count, format_list
 
-# The keys are the age groups in the objects' descriptions. `count.AGE_LIMITS_SECONDS` has their bounds.
+# The keys are the age groups that `purge.count.AGE_LIMITS_SECONDS` separates.
 _AGES: Final = {
     0: "under an hour",
     1: "of 1 to 24 hours",
@@ -40,45 +41,66 @@ _NO_STATE: Final = "without a phase or state"
 _MAX_NAMESPACES: Final = 5
 
 
-class Preview:
-    """Describes the objects that a count has found. `going` are those that are to be deleted.
+class _Description(NamedTuple):
+    """Names the parts of an `ObjectDescription`, which the count stores as a plain tuple."""
 
-    The *count* is the scan of etcd that has found them. Its `relatives.count_dependents` returns, by
-    resource, how many objects they own, and how many unreadable ones they may own.
+    final_state: str
+    """The word with which the object has finished, or "" if it has not."""
+    state_selector: str
+    """Its state as FIELD=VALUE, or "" if it has none."""
+    age_group: int
+    finalizers: tuple[str, ...]
+    recreator: str
+    """Who may create it again, or "" if no one is known to."""
+    last_write: int
+    """CREATED_LATELY, UPDATED_LATELY, WRITTEN_EARLIER or NOT_DATED."""
+    labels: Labels
+
+    @property
+    def state(self) -> str:
+        _field, _, value = self.state_selector.partition("=")
+        return self.final_state or value or _NO_STATE
+
+
+class Preview:
+    """Prints a summary of the objects `to_delete`, which the scan `count` has found.
+
+    Callers use `as_result` if nothing is going to be deleted, and otherwise `before_deletion`.
     """
 
     def __init__(
-        self, request: PurgeRequest, count: SelectionCount, going: Sequence[ObjectsToDelete]
+        self, request: PurgeRequest, count: SelectionCount, to_delete: Sequence[ObjectsToDelete]
     ) -> None:
         self._request = request
         self._result = request.result
         self._count = count
-        self._going = going
+        self._to_delete = to_delete
+        # Each counter has the number of objects for each value of one part of their descriptions.
         self._states = Counter[str]()
-        self._selectors = Counter[str]()
+        self._state_selectors = Counter[str]()
         self._ages = Counter[int]()
         self._finalizers = Counter[str]()
-        self._creators = Counter[str]()
-        self._unread = 0
-        self._writes = Counter[int]()
-        # Objects with the same description were counted together. Unreadable ones have none.
-        for description, number in (item for each in going for item in each.descriptions.items()):
-            if description is None:
-                self._unread += number
-                continue
-            # `ending` is the word with which the object has finished, if it has. `selector` is its state as
-            # FIELD=VALUE.
-            ending, selector, age, finalizers, creator, write, _ = description
-            self._states[ending or selector.partition("=")[2] or _NO_STATE] += number
-            self._selectors[selector] += number
-            self._ages[age] += number
-            self._writes[write] += number
-            self._finalizers.update(dict.fromkeys(finalizers, number))
-            self._creators[creator] += number
-        del self._selectors[""]
-        del self._creators[""]
+        self._recreators = Counter[str]()
+        self._last_writes = Counter[int]()
+        self._unreadable_count = 0
+        for group in to_delete:
+            for description, number in group.descriptions.items():
+                if description is None:
+                    self._unreadable_count += number
+                else:
+                    self._tally(_Description(*description), number)
         # Up to three labels by which the user could narrow the selection.
-        self._labels = count_labels(going).best_dividing_labels() if count.with_labels else []
+        self._labels = count_labels(to_delete).best_dividing_labels() if count.with_labels else []
+
+    def _tally(self, description: _Description, number: int) -> None:
+        self._states[description.state] += number
+        self._ages[description.age_group] += number
+        self._last_writes[description.last_write] += number
+        self._finalizers.update(dict.fromkeys(description.finalizers, number))
+        if description.state_selector:
+            self._state_selectors[description.state_selector] += number
+        if description.recreator:
+            self._recreators[description.recreator] += number
 
     def as_result(self) -> int:
         """Write the result of a dry run, or of a purge that can delete nothing. Return the exit code."""
@@ -104,8 +126,8 @@ class Preview:
         request = self._request
         result = self._result
         # With --yes, a script is assumed, unless --in-etcd or --disposable is given.
-        has_reader = not request.yes or result.in_etcd or request.selection.disposable
-        if not (request.is_for_people and has_reader):
+        person_is_watching = not request.yes or result.in_etcd or request.selection.disposable
+        if not (request.is_for_people and person_is_watching):
             if unread := self._count.relatives.unreadable_count:
                 objects = format_count(unread, "object", "objects")
                 console.print_note(f"warning: {objects} could not be read, and may be dependents")
@@ -124,7 +146,7 @@ class Preview:
             )
 
     def _list_names(self) -> None:
-        for location in self._locations(*self._going):
+        for location in self._locations(*self._to_delete):
             console.print_line(namespaced_name(location))
         if self._result.no_match:
             console.print_note(f"nothing matches: {self._result.no_match}")
@@ -149,8 +171,8 @@ class Preview:
         """Yield the lines about the objects' namespaces, states, ages, last writes and labels."""
         request = self._request
         selection = request.selection
-        # `needs_only_keys`: no flag tests the objects' values, such as their age, labels or state.
-        if replace(selection, disposable=False).needs_only_keys and not selection.name_prefix:
+        tests_values = not replace(selection, disposable=False).needs_only_keys
+        if not (tests_values or selection.name_prefix):
             where = f"namespace {request.namespace}" if request.namespace else "the whole cluster"
             which = "all disposable" if selection.disposable else "all"
             yield f"No condition is given: this takes {which} {self._result.resource} in {where}."
@@ -169,19 +191,19 @@ class Preview:
     def _namespaces(self) -> Counter[str]:
         """Count the objects by namespace. That is empty for a resource without namespaces."""
         namespaces = Counter[str]()
-        for folder, number in (
-            item for each in self._going for item in each.count_by_key_folder.items()
-        ):
-            at = self._request.scope.keyspace.locate(folder + b"/name")
-            if at and at.namespace:
-                namespaces[at.namespace] += number
+        for group in self._to_delete:
+            for folder, number in group.count_by_key_folder.items():
+                # `locate` parses a whole key, so append a made-up name.
+                location = self._request.scope.keyspace.locate(folder + b"/name")
+                if location and location.namespace:
+                    namespaces[location.namespace] += number
         return namespaces
 
     def _what_was_written_lately(self) -> Iterator[str]:
         """Yield the lines about the objects that were written lately, or may have been."""
         period = "in the last 24h"
-        created = self._writes[CREATED_LATELY]
-        if updated := self._writes[UPDATED_LATELY]:
+        created = self._last_writes[CREATED_LATELY]
+        if updated := self._last_writes[UPDATED_LATELY]:
             older = format_count(updated, "of them was", "of them were")
             yield (
                 f"Written {period}: {created + updated}. {older} created earlier, and may be in use, "
@@ -189,26 +211,33 @@ class Preview:
             )
         elif created:
             yield f"Written {period}: {created}."
-        if undated := self._writes[NOT_DATED]:
+        if undated := self._last_writes[NOT_DATED]:
             yield (
                 f"May have been written {period}: {undated} without managedFields, "
                 f"such as {self._example_of(NOT_DATED)}."
             )
 
-    def _example_of(self, write: int) -> str:
-        """Return the name of the first object with this `classify_last_write`."""
-        rows = (row for each in self._going for row in each.rows)
-        key = next(key for _, key, *_, described in rows if described and described[-2] == write)
-        at = self._request.scope.keyspace.locate(key)
-        assert at is not None
-        return namespaced_name(at)
+    def _example_of(self, last_write: int) -> str:
+        """Return the name of the first object with this kind of last write."""
+        key = next(
+            key
+            for group in self._to_delete
+            for _revision, key, *_sizes, description in group.rows
+            if description and _Description(*description).last_write == last_write
+        )
+        location = self._request.scope.keyspace.locate(key)
+        assert location is not None
+        return namespaced_name(location)
 
     def _what_it_sets_off(self) -> Iterator[str]:
         """Yield the lines about finalizers, dependents and recreation, and about what was not checked."""
         request = self._request
         is_disposable = request.selection.disposable
+        # This is None for a kind of which --disposable knows nothing.
         known_kind = RULE_BY_RESOURCE.get(request.resource)
-        owned, unreadable = self._count.relatives.count_dependents(self._locations(*self._going))
+        owned, unreadable = self._count.relatives.count_dependents(
+            self._locations(*self._to_delete)
+        )
         if self._finalizers:
             risk = "" if is_disposable else " A finalizer can delete data outside the cluster."
             yield f"Finalizers that run: {_format_counts(self._finalizers, '{name} ({number})')}.{risk}"
@@ -216,42 +245,61 @@ class Preview:
             yield f"Deleted with them, since they own these: up to {_list_resources(owned)}."
         if known_kind and known_kind.is_recreated:
             yield "Created again: their writer makes new reports until it is stopped."
-        elif self._creators and not is_disposable:
-            yield f"May be created again: {_format_counts(self._creators, '{number} by {name}')}."
-        if self._unread:
-            yield f"Not looked at: {self._unread} of them, which are encrypted or damaged."
+        elif self._recreators and not is_disposable:
+            yield f"May be created again: {_format_counts(self._recreators, '{number} by {name}')}."
+        if self._unreadable_count:
+            yield f"Not looked at: {self._unreadable_count} of them, which are encrypted or damaged."
         elif unreadable:
             yield f"Not looked at: whether they own any of {_list_resources(unreadable)} that cannot be read."
         if not is_disposable:
             yield "Not looked at: whether anything still uses them, or reacts to their deletion."
         elif known_kind and known_kind.creation_starts_work:
-            # `creation_starts_work`: objects of this kind stand for work, as a Job does.
+            # Objects of this kind stand for work, as a Job does.
             yield "Not looked at: whether anyone still needs their logs or results."
 
     def _next_steps(self) -> Iterator[str]:
         """Yield advice on how to widen or narrow the selection, and how to delete it."""
         result = self._result
-        if (
-            result.not_disposable_count
-            and (commonest := result.not_disposable[0]).reason == ObjectionReason.OTHER_CREATOR
-        ):
+        if result.not_disposable_count:
+            yield from self._how_to_select_kept_objects()
+        if not (result.dry_run and result.to_delete):
+            return
+        listing = f"To list every name, add -o {NAME_FORMAT}."
+        flags = self._narrowing_flags()
+        yield f"To narrow this, add {' or '.join(flags)}. {listing}" if flags else listing
+        can_delete_some = result.to_delete > result.failed.total()
+        if not can_delete_some:
+            return
+        namespaced = self._count.matcher.filter.selection.namespaced
+        if self._request.lacks_namespace(namespaced=namespaced):
+            yield (
+                "To delete them, choose a namespace with --namespace=NAME, and leave out --dry-run. "
+                "If none of them is needed in any namespace, give --all-namespaces instead."
+            )
+        else:
+            yield "If none of them is needed, delete them by the same command without --dry-run."
+
+    def _how_to_select_kept_objects(self) -> Iterator[str]:
+        """Yield at most one line on how to get at the objects that --disposable keeps. There must be some."""
+        result = self._result
+        commonest = result.not_disposable[0]
+        if commonest.reason == ObjectionReason.OTHER_CREATOR:
             yield (
                 f"If {commonest.about} would not create its objects again, "
                 f"select them with --creator={shlex.quote(commonest.about)}."
             )
         elif any(each.reason == ObjectionReason.NONE_DEPLOYED for each in result.not_disposable):
             yield "Helm's superseded revisions become disposable when an upgrade or a rollback succeeds."
-        # Without --disposable, a purge of Secrets would take Helm's deployed revisions too.
         elif self._request.resource == SECRETS:
-            if (
-                result.not_disposable_count > result.to_delete
-                and commonest.reason == ObjectionReason.NOT_SUPERSEDED
-            ):
+            # Helm stores each revision of a release as a Secret. We do not advise just leaving out
+            # --disposable, because the purge would then take the deployed revisions too.
+            keeps_most = result.not_disposable_count > result.to_delete
+            if keeps_most and commonest.reason == ObjectionReason.NOT_SUPERSEDED:
                 yield (
                     "To see a Helm release's failed revisions, replace --disposable and any selector with "
                     "--selector=owner=helm,name=RELEASE,status=failed --dry-run."
                 )
-        elif result.not_disposable_count:
+        else:
             owned, _ = self._count.relatives.count_dependents(
                 self._locations(self._count.not_disposable.objects)
             )
@@ -260,35 +308,25 @@ class Preview:
                 f"Without --disposable, up to {result.not_disposable_count} more would go{with_them}. "
                 "Look at those with --dry-run first."
             )
-        if not (result.dry_run and result.to_delete):
-            return
-        listing = f"To list every name, add -o {NAME_FORMAT}."
-        flags = self._narrowing_flags()
-        yield f"To narrow this, add {' or '.join(flags)}. {listing}" if flags else listing
-        if result.to_delete <= result.failed.total():
-            return
-        if self._request.lacks_namespace(
-            namespaced=self._count.matcher.filter.selection.namespaced
-        ):
-            yield (
-                "To delete them, choose a namespace with --namespace=NAME, and leave out --dry-run. "
-                "If none of them is needed in any namespace, give --all-namespaces instead."
-            )
-        else:
-            yield "If none of them is needed, delete them by the same command without --dry-run."
 
     def _narrowing_flags(self) -> list[str]:
-        """Return the flags that would divide the selection, and take no old object that may be in use."""
+        """Return the flags that the user could add to select only a part of these objects.
+
+        An object that was updated lately, or whose last write is unknown, may be in use. --older-than leaves
+        such objects out, but a selector might not. So if there are any, no selector is suggested.
+        """
         selection = self._request.selection
-        has_both = 0 < self._writes[WRITTEN_EARLIER] < self._writes.total()
-        # Of two --older-than, only the last counts.
-        flags = ["--older-than=1d"] if has_both and not selection.older_than else []
-        if (self._writes[UPDATED_LATELY] or self._writes[NOT_DATED]) and not selection.disposable:
+        only_some_are_old = 0 < self._last_writes[WRITTEN_EARLIER] < self._last_writes.total()
+        # A second --older-than would replace the user's own, and might widen the selection.
+        flags = ["--older-than=1d"] if only_some_are_old and not selection.older_than else []
+        some_may_be_in_use = self._last_writes[UPDATED_LATELY] or self._last_writes[NOT_DATED]
+        if some_may_be_in_use and not selection.disposable:
             return flags
         label = self._labels[0].name if self._labels else "LABEL"
         flags.append(f"--selector={label}=VALUE")
-        if self._selectors and len(self._states) > 1 and not selection.fields:
-            field = self._selectors.most_common(1)[0][0].partition("=")[0]
+        if self._state_selectors and len(self._states) > 1 and not selection.fields:
+            [(commonest_selector, _)] = self._state_selectors.most_common(1)
+            field = commonest_selector.partition("=")[0]
             flags.insert(0, f"--field-selector={field}=STATE")
         return flags
 
@@ -297,14 +335,14 @@ class Preview:
             yield from group.locations(self._request.scope.keyspace)
 
 
-def deletion_question(deleting: float, compacting: CompactionCount) -> str:
+def deletion_question(deletion_seconds: float, compactions: CompactionCount) -> str:
     """Return the question before the deletion, with how long that takes.
 
-    `deleting` is the minimum seconds of the deletions, without compactions.
+    `deletion_seconds` is the minimum seconds of the deletions, without compactions.
     """
-    if deleting < 1 and not compacting.most:
+    if deletion_seconds < 1 and not compactions.most:
         return "Delete them?"
-    return f"Delete them? It takes {compacting.describe_duration(deleting)}"
+    return f"Delete them? It takes {compactions.describe_duration(deletion_seconds)}"
 
 
 def _describe_namespaces(namespaces: Counter[str]) -> str:

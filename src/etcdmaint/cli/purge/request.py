@@ -1,16 +1,11 @@
-"""Has the flags of one `storage purge`, and counts the objects that they select.
+"""Holds the flags of one `storage purge`, and counts the objects that they select.
 
-The command builds a `PurgeRequest`, and hands it to `by_api` or `in_etcd`. The *count* is a scan of etcd that
-finds the objects before anything is deleted. Their *dependents* are the objects that they own, which
-Kubernetes' garbage collector deletes with them. `OwnersAndDependents` collects those.
+A purge can delete millions of objects, so it first scans etcd, to show the user what would go. That includes
+the objects' dependents (those that name them in ownerReferences), because Kubernetes' garbage collector deletes
+these too. Both ways to delete, `by_api` and `in_etcd`, begin with `PurgeRequest.count`.
 
-A selected object can stay for two reasons:
-
-- It is *kept*: --disposable (`selection.disposable`) deletes only objects whose deletion is known to set
-  nothing off. `result.not_disposable` counts the others, by reason.
-- It is *spared*: it has finished, but its controller or a dependent is not known to have.
-
-A *rescue* makes a full etcd accept writes again: it drops history, defragments, and disarms NOSPACE.
+Two flags leave selected objects in place. --disposable deletes only those whose deletion is known to set
+nothing off. --finished spares a finished object if its controller or a dependent may still run.
 """
 
 from __future__ import annotations
@@ -39,21 +34,22 @@ from etcdmaint.storage.scan import ScanProgress
 
 @dataclass(frozen=True, slots=True)
 class PurgeRequest:
-    """The flags of a purge, and its `result`, which the count and the deletions fill in.
-
-    `resource` is the group and the plural. `scope` has the keys to scan. `history` is the seconds that a
-    compaction keeps, or None if none is allowed. `style` is the output format.
-    """
+    """The flags of a purge, and the report that it prints at its end."""
 
     resource: tuple[str, str]
+    """The API group and the plural."""
     namespace: str
     connection: ConnectionOptions
     scope: ScanOptions
     selection: Selection
+    """The flags that test each object, such as --older-than and --selector."""
     history: float | None
+    """How many seconds of history a compaction keeps, if the purge needs one. None forbids compactions."""
     yes: bool
     style: str
+    """The output format."""
     result: PurgeReport
+    """The report. `count` fills in what was found, and the deletions add what became of it."""
     all_namespaces: bool = False
 
     def lacks_namespace(self, *, namespaced: bool) -> bool:
@@ -75,8 +71,14 @@ class PurgeRequest:
 
         A plain purge with --yes, as a script runs it, needs neither.
         """
-        is_plain = self.yes and not (self.result.dry_run or self.result.in_etcd)
-        return not is_plain or self.selection.disposable or self._spares_owners
+        asks_first = not self.yes
+        return (
+            asks_first
+            or self.result.dry_run
+            or self.result.in_etcd
+            or self.selection.disposable
+            or self._spares_owners
+        )
 
     @property
     def _spares_owners(self) -> bool:
@@ -98,45 +100,66 @@ class PurgeRequest:
         Raises InvalidInput if --namespace is given for a resource without namespaces, or if a deletion
         lacks it.
         """
-        scope = self.scope
-        result = self.result
-        progress = ScanProgress(scope.key_ranges)
-        if self.namespace and not selection.namespaced:
-            fault = f"cannot be used: {result.resource} are in no namespace"
-            raise InvalidInput("--namespace", fault)
-        if self.lacks_namespace(namespaced=selection.namespaced) and not result.dry_run:
-            raise InvalidInput(
-                "--namespace",
-                f"is needed to delete {result.resource}. For every namespace, give --all-namespaces. "
-                "--dry-run shows which namespaces have them",
-            )
-        matcher = Matcher(etcd.cluster, etcd.timeout, scope.object_reader, selection)
-        relatives = OwnersAndDependents(
-            kind,
-            self.namespace,
-            scope.object_reader,
-            read_from_any(etcd.cluster, etcd.timeout),
-            namespaced=selection.namespaced,
-            creator=selection.creator,
-        )
-        relatives_at = None
-        if self.has_preview and self.resource != EVENTS:
-            relatives_at = await self._read_others(etcd, relatives)
-        if self._spares_owners:
-            matcher.owners_of_unfinished = relatives.owners_of_unfinished()
-        count = SelectionCount(matcher, relatives, relatives_at, values_are_read, result.in_etcd)
-        count.with_labels = result.dry_run and self.is_for_people
+        self._check_namespace(namespaced=selection.namespaced)
+        count = await self._prepare_count(etcd, selection, kind, values_are_read=values_are_read)
+        progress = ScanProgress(self.scope.key_ranges)
         async with show_scan_progress(progress, "counting: "):
             # Python's garbage collector would slow the scan down.
             with collecting_less():
                 await count.read(etcd.scanner, progress)
+        self._warn_of_running_objects(count)
         self._record(count)
+        result = self.result
         left_out = result.spared + result.written_since + result.encrypted + result.damaged
         if not (result.matched or left_out):
             result.no_match = await self._why_none_matches(etcd, count)
         return count
 
-    async def _read_others(self, etcd: ClusterScan, relatives: OwnersAndDependents) -> int:
+    def _check_namespace(self, *, namespaced: bool) -> None:
+        result = self.result
+        if self.namespace and not namespaced:
+            fault = f"cannot be used: {result.resource} are in no namespace"
+            raise InvalidInput("--namespace", fault)
+        if self.lacks_namespace(namespaced=namespaced) and not result.dry_run:
+            raise InvalidInput(
+                "--namespace",
+                f"is needed to delete {result.resource}. For every namespace, give --all-namespaces. "
+                "--dry-run shows which namespaces have them",
+            )
+
+    async def _prepare_count(
+        self, etcd: ClusterScan, selection: Selection, kind: str, *, values_are_read: bool
+    ) -> SelectionCount:
+        """Return an empty count, after reading the dependents if it needs them.
+
+        The count asks its `matcher` whether an object is selected, and its `relatives` who owns the object and
+        what the object owns.
+        """
+        matcher = Matcher(etcd.cluster, etcd.timeout, self.scope.object_reader, selection)
+        relatives = OwnersAndDependents(
+            kind,
+            self.namespace,
+            self.scope.object_reader,
+            read_from_any(etcd.cluster, etcd.timeout),
+            namespaced=selection.namespaced,
+            creator=selection.creator,
+        )
+        relatives_revision = None
+        if self.has_preview and self.resource != EVENTS:
+            relatives_revision = await self._read_dependents(etcd, relatives)
+        if self._spares_owners:
+            matcher.owners_of_unfinished = relatives.owners_of_unfinished()
+        return SelectionCount(
+            matcher,
+            relatives,
+            relatives_revision,
+            values_are_read=values_are_read,
+            in_etcd=self.result.in_etcd,
+            # A dry run suggests labels by which to narrow the selection.
+            with_labels=self.result.dry_run and self.is_for_people,
+        )
+
+    async def _read_dependents(self, etcd: ClusterScan, relatives: OwnersAndDependents) -> int:
         """Scan the other keys for dependents. Return the revision up to which all of them are known."""
         read = read_from_any(etcd.cluster, etcd.timeout)
         revision = (await read(self.scope.keyspace.root)).header.revision
@@ -148,50 +171,64 @@ class PurgeRequest:
         relatives.link_indirect_dependents()
         return revision
 
+    def _warn_of_running_objects(self, count: SelectionCount) -> None:
+        """Warn if objects to delete may still run."""
+        # If we do not know how this kind finishes, a field selector is the user's definition of that.
+        user_defines_finished = self.selection.fields and not can_finish(*self.resource)
+        if not count.possibly_running_count or user_defines_finished:
+            return
+        warning = f"warning: {count.possibly_running_count} of these {count.to_delete.count} may still run"
+        if count.possibly_running_count < count.to_delete.count:
+            warning += ". --finished leaves them out"
+        console.print_note(warning)
+
     def _record(self, count: SelectionCount) -> None:
-        """Copy the count's numbers into `result`, and warn of selected objects that may still run."""
+        """Copy into `result` how many objects match, and how many stay for each reason."""
         result = self.result
-        kept = count.not_disposable
-        # If it is not known how this kind finishes, a field selector is the user's definition of that.
-        if count.possibly_running_count and (
-            can_finish(*self.resource) or not self.selection.fields
-        ):
-            warning = f"warning: {count.possibly_running_count} of these {count.to_delete.count} may still run"
-            if count.possibly_running_count < count.to_delete.count:
-                warning += ". --finished leaves them out"
-            console.print_note(warning)
-        result.matched = count.to_delete.count + count.with_finalizers + kept.objects.count
+        not_disposable = count.not_disposable
+        flag_filter = count.matcher.filter
+        result.matched = (
+            count.to_delete.count + count.with_finalizers + not_disposable.objects.count
+        )
         result.with_finalizers = count.with_finalizers
         result.spared = count.matcher.still_needed_count
-        result.written_since = count.matcher.filter.written_since
-        result.encrypted = count.matcher.filter.encrypted
-        result.damaged = count.matcher.filter.damaged
+        result.written_since = flag_filter.written_since
+        result.encrypted = flag_filter.encrypted
+        result.damaged = flag_filter.damaged
+        # One row for each reason why objects are not disposable, the commonest first.
         result.not_disposable = [
             Staying(
-                each.reason, each.about, str(each), number, namespaced_name(kept.examples[each])
+                reason=objection.reason,
+                about=objection.about,
+                message=str(objection),
+                objects=number,
+                example=namespaced_name(not_disposable.examples[objection]),
             )
-            for each, number in kept.count_by_objection.most_common()
+            for objection, number in not_disposable.count_by_objection.most_common()
         ]
         self.name_examples(count.to_delete)
 
     async def _why_none_matches(self, etcd: ClusterScan, count: SelectionCount) -> str:
         """Return a sentence that names the flag that has excluded the last objects."""
-        # `count_by_unmet_flag` counts, by flag, the objects that it has excluded.
-        unmet = count.matcher.filter.count_by_unmet_flag
-        flag = next((each for each in reversed(CONDITION_FLAGS) if unmet[each]), "")
-        if flag:
-            return f"{flag} leaves none of {unmet[flag]}."
-        read = read_from_any(etcd.cluster, etcd.timeout)
-        # These two flags have narrowed the scan itself, so count the keys that it has not read.
-        folder = self.scope.keyspace.prefix(*self.resource)
-        wider = {"--name-prefix": folder + f"{self.namespace}/".encode(), "--namespace": folder}
-        for flag, prefix in wider.items() if self.namespace else ():
-            if number := (await read(prefix, prefix_end(prefix), count_only=True)).count:
-                return f"{flag} leaves none of {number}."
-        return f"this etcd has none below {printable_text(folder)}."
+        excluded_by_flag = count.matcher.filter.count_by_unmet_flag
+        for flag in reversed(CONDITION_FLAGS):
+            if excluded_by_flag[flag]:
+                return f"{flag} leaves none of {excluded_by_flag[flag]}."
+        resource_prefix = self.scope.keyspace.prefix(*self.resource)
+        if self.namespace:
+            # These two flags have narrowed the scan itself, so count the keys that it would read without each.
+            read = read_from_any(etcd.cluster, etcd.timeout)
+            prefix_without_flag = {
+                "--name-prefix": resource_prefix + f"{self.namespace}/".encode(),
+                "--namespace": resource_prefix,
+            }
+            for flag, prefix in prefix_without_flag.items():
+                if number := (await read(prefix, prefix_end(prefix), count_only=True)).count:
+                    return f"{flag} leaves none of {number}."
+        return f"this etcd has none below {printable_text(resource_prefix)}."
 
     def advise_rescue(self) -> None:
-        """Advise a rescue, because deletions alone do not end NOSPACE."""
+        """Advise `etcdmaint rescue`, because deletions alone neither shrink etcd's file nor disarm NOSPACE."""
         rescue = f"etcdmaint rescue {self.connection.flags}".rstrip()
         console.print_note(f"etcd takes no writes yet. After the last purge, run `{rescue}`")
 

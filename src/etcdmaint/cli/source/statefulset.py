@@ -1,8 +1,11 @@
-"""Turns --statefulset into a Target, with a port-forward tunnel to each of etcd's Pods.
+"""Reaches an etcd that runs in the Pods of a StatefulSet, for the option --statefulset.
 
-`connection` calls `open_statefulset`. Credentials and sizes come from the flags first, and otherwise
-from the Pods. A note says where each is from. `EtcdInPods` answers later questions about the Pods' probes and
-restarts.
+The members' addresses are usually valid only inside the Kubernetes cluster, and their certificates are in
+Secrets. So `open_statefulset` forwards a port to each Pod, as `kubectl port-forward` does, and reads the
+credentials and sizes from the Pods unless flags give them. It prints where each is from.
+
+The command keeps an `EtcdInPods`, to ask later about the Pods' probes and restarts. These matter because etcd's
+health check fails under NOSPACE, so the kubelet may keep restarting a full etcd.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 
@@ -26,7 +29,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.host import Host, smallest_capacity
 from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
 from etcdmaint.etcd.target import Target
-from etcdmaint.etcd.transport.access import Access
+from etcdmaint.etcd.transport.access import Access, Login, Tls
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.control_plane.probes import Probes
 from etcdmaint.kube.client import Forbidden
@@ -45,7 +48,13 @@ from etcdmaint.kube.pods.tunnels import PodTunnels
 from etcdmaint.kube.pods.volume import data_volume, volume_size
 from etcdmaint.quantities import format_duration, format_size
 
-_DEFAULT_QUOTA = 2 << 30
+_DEFAULT_QUOTA_BYTES = 2 << 30  # etcd's, for a --quota-backend-bytes that is 0 or not set
+
+
+class _VolumeSize(NamedTuple):
+    size_bytes: int | None
+    source: str
+    """Where the size is from, or why it is not known."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +68,7 @@ class EtcdInPods:
 
     @property
     def probe_limit(self) -> float | None:
-        """The seconds without an answer after which the first liveness probe fails; None if none does."""
+        """For how many seconds etcd may be blocked before a liveness probe fails; None if none does."""
         shortest_probes = (probes_of(pod.obj).shortest for pod in self.statefulset.pods)
         # A tcpSocket probe (`connects_only`) passes even while etcd is blocked.
         return min(
@@ -69,7 +78,7 @@ class EtcdInPods:
 
     @property
     def uptime_when_full(self) -> float | None:
-        """The seconds for which a full etcd runs, if a probe may restart it."""
+        """The seconds from etcd's start until a probe may restart it under NOSPACE. None if no probe would."""
         uptimes = (uptime_seconds_under_nospace(pod.obj) for pod in self.statefulset.pods)
         return min(filter(None, uptimes), default=None)
 
@@ -88,23 +97,25 @@ class EtcdInPods:
         return shlex.join(["kubectl", *(f"--{k}={v}" for k, v in flags.items() if v)])
 
     async def stopped_by_probes(self) -> dict[str, str]:
-        """Return the state of each Pod that a probe may have stopped, or {} if the others are a majority."""
-        # Skip the Pods whose node cannot be reached. `is_in_restart_backoff` below means that the container has
-        # ended, and waits for its restart.
-        states = (
-            await self.restarting(self.tunnels.pods_with_broken_tunnel)
-            if self.uptime_when_full
-            else {}
-        )
+        """Describe, by name, the Pods that a probe may have stopped, if that has cost etcd its quorum.
+
+        Return {} if the other Pods are a majority, or if NOSPACE fails no probe.
+        """
+        if not self.uptime_when_full:
+            return {}
+        # Skip the Pods whose node cannot be reached.
+        states = await self.restarting(skip=self.tunnels.pods_with_broken_tunnel)
+        # A container that has exited and waits for its restart counts, unless it was OOMKilled.
         stopped = {
             name: state.text
             for name, state in states.items()
             if state.is_in_restart_backoff and not state.out_of_memory
         }
-        return stopped if 2 * len(stopped) >= len(self.statefulset.pods) else {}
+        has_lost_quorum = 2 * len(stopped) >= len(self.statefulset.pods)
+        return stopped if has_lost_quorum else {}
 
     async def probes(self, member: Member, members: Sequence[Member]) -> Probes:
-        """Read the liveness probe of a member's Pod, which may have been replaced."""
+        """Read the liveness probes of a member's Pod anew, because it may have been replaced."""
         pods = self.statefulset.pods_of(member, members)
         objects = [pod.obj for pod in pods]
         with suppress(errors.KubeError):
@@ -117,15 +128,20 @@ class EtcdInPods:
     async def restarting(
         self, skip: Collection[str] = (), *, unready: bool = False
     ) -> dict[str, PodState]:
-        """Read which Pods restart, or with `unready` may be about to. Those that are stopped come first."""
+        """Read, by name, the state of each Pod whose etcd is about to start, or has just started.
+
+        With `unready`, also return those that run but are not Ready, since a probe may restart them soon.
+        The Pods whose etcd does not run come first.
+        """
         names = [pod.name for pod in self.statefulset.pods if pod.name not in skip]
         states = zip(names, await asyncio.gather(*map(self.tunnels.state, names)), strict=True)
-        ordered = sorted(states, key=lambda each: not each[1].stopped)
-        return {
+        selected = {
             name: state
-            for name, state in ordered
+            for name, state in states
             if state.restarting or (unready and state.ready is False)
         }
+        stopped_first = sorted(selected, key=lambda name: not selected[name].stopped)
+        return {name: selected[name] for name in stopped_first}
 
     @contextmanager
     def with_pod_advice(self) -> Iterator[None]:
@@ -144,19 +160,17 @@ class EtcdInPods:
         password = self.credentials.password
         if isinstance(error, errors.AuthenticationFailed) and password:
             return f"The password is from {password.source}. Give another with --user"
-        pair = self.credentials.client_cert_and_key
-        template = "Name a Secret with {} in --client-secret"
-        if pair and pair[0].source == "--cert":
-            template = "Give {} with --cert and --key"
-        if why is UnreachableReason.AUTH and pair:
-            return template.format("root's certificate") + ", or give --user"
+        cert_and_key = self.credentials.client_cert_and_key
+        how_to_give = "Name a Secret with {} in --client-secret"
+        if cert_and_key and cert_and_key[0].source == "--cert":
+            how_to_give = "Give {} with --cert and --key"
+        if why is UnreachableReason.AUTH and cert_and_key:
+            return how_to_give.format("root's certificate") + ", or give --user"
         if why in (UnreachableReason.TLS_REQUIRED, UnreachableReason.CLIENT_CERTIFICATE):
-            return template.format("a client certificate") + ", and check --cacert"
-        return (
-            why.advice_for_source_flag("--statefulset")
-            if type(error) is errors.MemberUnreachable
-            else ""
-        )
+            return how_to_give.format("a client certificate") + ", and check --cacert"
+        if type(error) is errors.MemberUnreachable:
+            return why.advice_for_source_flag("--statefulset")
+        return ""
 
 
 def given_credentials(flags: Mapping[str, Any]) -> PodCredentials:
@@ -180,80 +194,127 @@ async def open_statefulset(
     kubernetes: KubernetesOptions,
     credentials: PodCredentials,
     client_secret: str | None,
+    *,
+    given_volume_bytes: int | None,
+    given_memory_bytes: int | None,
 ) -> tuple[Target, EtcdInPods]:
-    """Read the StatefulSet, and start tunnels that end with the command. Raises EtcdmaintError."""
+    """Read the StatefulSet, and start tunnels that end with the command. Raises EtcdmaintError.
+
+    `credentials` has what the flags give, and is completed in place from the Pods. The sizes are those of
+    --volume-size and --memory-size, in bytes.
+    """
     api_access = await kubernetes.access()
-    context = click.get_current_context()
     async with kubernetes.api() as api:
         reader = NamespaceReader(api, name.namespace or api_access.namespace)
         statefulset = await read_statefulset(reader, name.name)
-        # Prefer a Pod that exists: the StatefulSet's template may be newer than the Pods that run.
-        pod = min(statefulset.pods, key=lambda each: "status" not in each.obj)
-        for why in dict.fromkeys(pod.unread_settings_reasons):
-            print_note(f"warning: not all settings of Pod {pod.name} are read: {why}")
-        if (listener := pod.forwardable_endpoint) is None:
-            raise click.ClickException(
-                f"etcd does not listen on the loopback address of Pod {pod.name}, and only that can be "
-                "forwarded. Add 127.0.0.1 to its --listen-client-urls"
-            )
-        secure = bool(
+        sample_pod = _pod_to_read_settings_from(statefulset)
+        listener = _forwardable_listener(sample_pod)
+        uses_tls = bool(
             listener.secure or credentials.ca or credentials.client_cert_and_key or client_secret
         )
-        try:
-            # Both calls also store what they find in `credentials`, from which `_sources` later names its
-            # origin.
-            tls = await credentials.find_tls(reader, pod, client_secret) if secure else None
-            login = await credentials.find_login(reader, pod)
-        except Forbidden as error:
-            flags = "--cacert, --cert and --key, or --user" if secure else "--user"
-            instead = " instead of --client-secret" if client_secret else ""
-            raise click.ClickException(f"{error}. Without it, give {flags}{instead}") from None
-        names_by_pod = {
-            p.name: await server_certificate_names(reader, p) if tls else []
-            for p in statefulset.pods
+        tls, login = await _complete_credentials(
+            credentials, reader, sample_pod, client_secret, uses_tls=uses_tls
+        )
+        certificate_names = {
+            pod.name: await server_certificate_names(reader, pod) if tls else []
+            for pod in statefulset.pods
         }
-        volumes = {p.name: await _volume(reader, p, statefulset) for p in statefulset.pods}
+        volumes = {
+            pod.name: await _read_volume(reader, pod, statefulset) for pod in statefulset.pods
+        }
     now = datetime.now(UTC)
-    hosts = {p.name: host_of(p, volumes[p.name][0], now) for p in statefulset.pods}
-    # The note names a volume that is unknown, or else the smallest.
-    size, size_source = min(volumes.values(), key=lambda each: each[0] or 0)
-    if given_size := context.params.get("volume_size"):
-        size = given_size
-        size_source = "--volume-size"
-    memory = _memory_note(hosts, context.params.get("memory_size"))
+    hosts = {pod.name: host_of(pod, volumes[pod.name].size_bytes, now) for pod in statefulset.pods}
+
+    # Each Pod is addressed by its name, which its certificate need not have. So TLS verifies another name.
     tls_names = {
-        Endpoint(p.name, listener.port, secure): name_to_verify(_host(p), names_by_pod[p.name])
-        for p in statefulset.pods
+        Endpoint(pod.name, listener.port, uses_tls): name_to_verify(
+            _advertised_host(pod), certificate_names[pod.name]
+        )
+        for pod in statefulset.pods
     }
-    pods = EtcdInPods(
-        statefulset, PodTunnels(api_access, statefulset, tls_names), credentials, names_by_pod
-    )
-    context.call_on_close(pods.tunnels.close)
+    tunnels = PodTunnels(api_access, statefulset, tls_names)
+    click.get_current_context().call_on_close(tunnels.close)
     # This opens a test tunnel, and raises Forbidden if port-forwarding is denied.
-    await pods.tunnels.check()
-    print_note(". ".join(_sources(pods, api.address, size, size_source, memory)))
-    for warning in _volume_warnings(pod, size):
-        print_note(f"warning: {warning}")
-    # With this setting, the client port serves no /metrics. The host "::" means any address, so that these
-    # ports are tried at each member's own host.
-    http = tuple(replace(each, host="::") for each in pod.urls("listen-client-http-urls"))
-    # A password travels within the API server's TLS, and then on the Pod's loopback interface.
-    access = Access(
-        tls, login, allow_plaintext_password=True, metrics_listeners=http, tunnels=pods.tunnels
+    await tunnels.check()
+    pods = EtcdInPods(statefulset, tunnels, credentials, certificate_names)
+
+    volume = _volume_to_report(volumes.values(), given_volume_bytes)
+    print_note(
+        ". ".join(_sources(pods, api.address, volume, _memory_note(hosts, given_memory_bytes)))
     )
-    of_members = HostsOfMembers(hosts, pods.tunnels.pods_of_members)
-    target = Target(seeds=tuple(tls_names), access=access, hosts=of_members)
-    return target.with_flags(volume_size=given_size), pods
+    for warning in _volume_warnings(sample_pod, volume.size_bytes):
+        print_note(f"warning: {warning}")
+
+    access = Access(
+        tls,
+        login,
+        # A password travels within the API server's TLS, and then on the Pod's loopback interface.
+        allow_plaintext_password=True,
+        metrics_listeners=_metrics_listeners(sample_pod),
+        tunnels=tunnels,
+    )
+    member_hosts = HostsOfMembers(hosts, tunnels.pods_of_members)
+    target = Target(seeds=tuple(tls_names), access=access, hosts=member_hosts)
+    return target.with_flags(volume_size=given_volume_bytes), pods
 
 
-async def _volume(
-    reader: NamespaceReader, pod: EtcdPod, statefulset: StatefulSet
-) -> tuple[int | None, str]:
-    """Return the size of a Pod's volume and its name, or None and the reason."""
+def _pod_to_read_settings_from(statefulset: StatefulSet) -> EtcdPod:
+    """Choose the Pod whose etcd settings stand for all, and warn if some of them could not be read."""
+    # A missing Pod is made up from the template, and has no status. Prefer a real one, because the template
+    # may be newer than the Pods that run.
+    pod = min(statefulset.pods, key=lambda each: "status" not in each.obj)
+    for why in dict.fromkeys(pod.unread_settings_reasons):
+        print_note(f"warning: not all settings of Pod {pod.name} are read: {why}")
+    return pod
+
+
+def _forwardable_listener(pod: EtcdPod) -> Endpoint:
+    if (listener := pod.forwardable_endpoint) is None:
+        raise click.ClickException(
+            f"etcd does not listen on the loopback address of Pod {pod.name}, and only that can be "
+            "forwarded. Add 127.0.0.1 to its --listen-client-urls"
+        )
+    return listener
+
+
+async def _complete_credentials(
+    credentials: PodCredentials,
+    reader: NamespaceReader,
+    pod: EtcdPod,
+    client_secret: str | None,
+    *,
+    uses_tls: bool,
+) -> tuple[Tls | None, Login | None]:
+    """Read what the flags have not given into `credentials`, and return the TLS settings and login."""
     try:
-        return await volume_size(reader, pod, statefulset.pods)
+        tls = await credentials.find_tls(reader, pod, client_secret) if uses_tls else None
+        return tls, await credentials.find_login(reader, pod)
+    except Forbidden as error:
+        flags = "--cacert, --cert and --key, or --user" if uses_tls else "--user"
+        instead = " instead of --client-secret" if client_secret else ""
+        raise click.ClickException(f"{error}. Without it, give {flags}{instead}") from None
+
+
+def _metrics_listeners(pod: EtcdPod) -> tuple[Endpoint, ...]:
+    """Return where etcd serves /metrics if --listen-client-http-urls has moved it off the client port."""
+    # The host "::" means any address, so that these ports are tried at each member's own host.
+    return tuple(replace(each, host="::") for each in pod.urls("listen-client-http-urls"))
+
+
+async def _read_volume(
+    reader: NamespaceReader, pod: EtcdPod, statefulset: StatefulSet
+) -> _VolumeSize:
+    try:
+        return _VolumeSize(*await volume_size(reader, pod, statefulset.pods))
     except errors.KubeError as error:
-        return None, str(error)
+        return _VolumeSize(None, str(error))
+
+
+def _volume_to_report(volumes: Collection[_VolumeSize], given_bytes: int | None) -> _VolumeSize:
+    """Return the size of --volume-size, or else a volume of unknown size, or else the smallest."""
+    if given_bytes:
+        return _VolumeSize(given_bytes, "--volume-size")
+    return min(volumes, key=lambda volume: volume.size_bytes or 0)
 
 
 def _memory_note(hosts: Mapping[str, Host], given: int | None) -> str:
@@ -264,23 +325,26 @@ def _memory_note(hosts: Mapping[str, Host], given: int | None) -> str:
     return f"{format_size(least.bytes)} (the container's limit)" if least else ""
 
 
-def _host(pod: EtcdPod) -> str:
+def _advertised_host(pod: EtcdPod) -> str:
     """Return the host that the Pod advertises to clients, or else its own name."""
     # A "$" is a variable that was not resolved.
     hosts = (each.host for each in pod.urls("advertise-client-urls") if "$" not in each.host)
     return next(hosts, pod.dns_name or pod.name)
 
 
-def _sources(
-    pods: EtcdInPods, server: str, size: int | None, size_source: str, memory: str
-) -> Iterator[str]:
+def _sources(pods: EtcdInPods, server: str, volume: _VolumeSize, memory: str) -> Iterator[str]:
     """Yield the sentences that say which StatefulSet is used, and where each setting is from."""
     yield f"forwarding to StatefulSet {pods.statefulset} through {server}"
-    given = pods.credentials
-    certificate = given.client_cert_and_key[0] if given.client_cert_and_key else None
-    used = {"CA": given.ca, "Client certificate": certificate, "Password": given.password}
+    credentials = pods.credentials
+    certificate = credentials.client_cert_and_key[0] if credentials.client_cert_and_key else None
+    used = {
+        "CA": credentials.ca,
+        "Client certificate": certificate,
+        "Password": credentials.password,
+    }
     yield from (f"{what}: from {each.source}" for what, each in used.items() if each)
-    yield f"Volume size: {format_size(size) if size else 'unknown'} ({size_source})"
+    size = format_size(volume.size_bytes) if volume.size_bytes else "unknown"
+    yield f"Volume size: {size} ({volume.source})"
     if memory:
         yield f"Memory: {memory}"
     if limit := pods.probe_limit:
@@ -292,15 +356,13 @@ def _volume_warnings(pod: EtcdPod, size: int | None) -> Iterator[str]:
     """Yield warnings of a data volume that is not persistent, or no larger than the quota."""
     if "emptyDir" in data_volume(pod):
         yield "etcd's data is on an emptyDir. A Pod that is deleted or replaced loses it"
-    # The quota is known only if it is a plain number and no setting is `unread_settings_reasons`. 0 means
-    # etcd's default.
-    stated = pod.settings.get("quota-backend-bytes", "0")
-    if (
-        size
-        and stated.isdecimal()
-        and not pod.unread_settings_reasons
-        and size <= (quota := int(stated) or _DEFAULT_QUOTA)
-    ):
+    stated_quota = pod.settings.get("quota-backend-bytes", "0")
+    # If some of etcd's settings could not be read, the real quota may be among them.
+    is_quota_known = stated_quota.isdecimal() and not pod.unread_settings_reasons
+    if not (size and is_quota_known):
+        return
+    quota = int(stated_quota) or _DEFAULT_QUOTA_BYTES
+    if size <= quota:
         yield (
             f"the volume of {format_size(size)} is full before etcd reaches the quota of {format_size(quota)} "
             "that its Pod's settings give. Enlarge the claims"

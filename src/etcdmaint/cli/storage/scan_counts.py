@@ -129,7 +129,7 @@ async def build_report(
     if not scope.resources and (
         of_file or may_hold_leases(origin.db_size_in_use or 0, total.bytes + key_bytes)
     ):
-        beside_keys = await etcd.beside_keys()
+        beside_keys = await etcd.non_key_bytes()
     exit_code_of_values = _exit_code(statistics, with_keys=scope.chain is not None)
     return ScanReport(
         beside_keys=beside_keys,

@@ -13,7 +13,7 @@ from typing import Any
 import click
 
 from etcdmaint.cli.options import KEY, option, option_group, with_other_help
-from etcdmaint.cli.source.scanning import encryption_config, storage_prefix
+from etcdmaint.cli.source.scan_flags import encryption_config, storage_prefix
 from etcdmaint.cli.storage.stored_object import ValueDecoder
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import MAX_VALUE_BYTES, decode_utf8, read_whole

@@ -15,7 +15,8 @@ import pytest
 
 from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.cli.commands.rescue import _finish, _not_armed
-from etcdmaint.cli.protection.rescue_report import refusal_result, rescue_result, show_plan
+from etcdmaint.cli.protection.rescue_plan import show_plan
+from etcdmaint.cli.protection.rescue_report import refusal_result, rescue_result
 from etcdmaint.cli.source import scanning, storage_prefix
 from etcdmaint.cli.source.scanning import ClusterScan
 from etcdmaint.defrag.notes import NoteReason, RunNote
