@@ -2,7 +2,8 @@
 
 A run defragments the members of one etcd, one after another. A lock in etcd keeps two runs apart, but a hundred
 runs that wait for the lock would all poll that etcd. So runs first wait in this queue, the oldest first.
-The queue orders only runs of one namespace, because two etcds can have the same cluster ID.
+The queue orders only runs of one namespace, because two etcds can have the same cluster ID. The lock keeps all
+other runs apart. Only where there is no lock does the queue compare IDs across namespaces.
 
 The queue also shares out the slots, of which there are --max-concurrent-runs. A run needs a slot only while it
 works. In a long wait it gives the slot up, so that a few sick clusters cannot stop the runs on all others.

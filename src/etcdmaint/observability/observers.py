@@ -43,7 +43,7 @@ def request_result(status: int | None) -> str:
 
 
 def observe_request(verb: str, resource: str, status: int | None, seconds: float) -> None:
-    """Implements `kube.client.Observe`; `verb` as RBAC has it (`get`, `list`, …), `resource` the plural."""
+    """Implements `RequestObserver`. `verb` is as in RBAC (`get`, `list`, …), and `resource` is the plural."""
     result = request_result(status)
     metrics.KUBERNETES_REQUEST_DURATION.labels(verb, resource, result).observe(seconds)
     if result == "conflict" and resource.endswith("/status"):
@@ -80,7 +80,7 @@ class DefragRunCounter(Instrumentation):
 
 
 def count_compaction_round(cluster: str, result: RoundResult, by: int, *owner: str) -> None:
-    """Implements `compaction.compactor.Count`; `owner` is the namespace, name and kind of an object, if any."""
+    """Implements `RoundCounter`. `owner` is the namespace, name and kind of an object, if any."""
     metrics.COMPACTION_ROUNDS.labels(cluster, result, *(owner or ("", "", ""))).inc(by)
 
 

@@ -2,8 +2,8 @@
 
 When a flood of new objects fills etcd, the operator sets a brake: an EtcdBrake that denies new objects in a
 scope, such as one user's ConfigMaps. Stored objects do not name their user, so the user is a guess, and a wrong
-guess locks out an innocent client. The first brake on a user therefore lasts only 20 seconds. The user gets a
-brake of full length if the flood stops under that short one, and comes back after it:
+guess locks out an innocent client. The first brake on a user therefore usually lasts only 20 seconds. The user
+gets a brake of full length if the flood stops under that short one, and comes back after it:
 
     RUNNING -> WENT_ON     The flood goes on under the brake. The guess was wrong, and the brake is withdrawn.
     RUNNING -> STOPPED     The flood has stopped under the brake, perhaps by chance.

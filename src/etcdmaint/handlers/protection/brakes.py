@@ -80,7 +80,7 @@ class AutomaticBrakes:
         self.policy: BrakePolicy | None = None
         """The admission policy, if both of the above are true."""
         self.brakes: list[Brake] = []
-        """All EtcdBrakes, including those that have ended and those of people."""
+        """All EtcdBrakes, including those that have ended and those of people. Empty without a `policy`."""
         self.records: tuple[BrakeRecord, ...] = ()
         """The records from the status, and those that this process has not been able to store yet."""
         self.ruled_out_scopes: list[BrakeScope] = []

@@ -5,7 +5,7 @@ then sets a brake: an EtcdBrake that makes the API server deny new objects for a
 one user's ConfigMaps. Stored objects do not name their user, so the user is a guess. A test brake of 20 seconds
 checks the guess first, and a brake under which the flood goes on is withdrawn.
 
-`FloodController` looks for floods every few seconds, and then runs a new `BrakingStep`. The step observes the
+In each pass, `FloodController` looks for floods, and then runs a new `BrakingStep`. The step observes the
 brakes and the sizes, lets the pure function `decide` choose an action for each resource, and acts on it. The
 file has these three parts in that order.
 """

@@ -85,7 +85,7 @@ class FloodController(Controller[FloodAndBrakeState]):
         """Return the condition Protected, or None if quota protection has none for this object.
 
         A flood replaces quota protection's condition. Without a flood, the brakes in force are added to
-        that condition's message, unless it is False for a reason other than an unknown size.
+        that condition's message if it is True, or if its reason is an unknown size.
         """
         quota_condition = self._protection.protected_condition(uid)
         tracked = self._tracked.get(uid)

@@ -1,8 +1,8 @@
 """Records in the status and in Events that etcd was full or nearly full, once the API server accepts writes.
 
-Each such incident has an `action`: a sentence on what the operator did, such as an early compaction. Every new
-action should get exactly one Event. But the API server often fails during an incident, and several replicas may
-see the same one, with or without the leader Lease.
+Once the operator has acted, such an incident has an `action`: a sentence on what was done, such as an early
+compaction. Every new action should get exactly one Event. But the API server often fails during an incident,
+and several replicas may see the same one, with or without the leader Lease.
 
 So each replica merges its incidents into `status.incidents` by compare-and-swap, and the replica whose patch
 adds an action posts the Event. A write that fails is repeated at a later call. An EtcdCluster has no such
