@@ -15,14 +15,11 @@ import math
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
+from typing import Any
 
 from etcdmaint.errors import EtcdError, InvalidInput, UnknownCluster
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import Member, MemberList, format_id
-
-if TYPE_CHECKING:
-    from etcdmaint.etcd.client import MemberClient
 
 _REREAD_SECONDS = 600.0
 _RETRY_SECONDS = 60.0
@@ -30,8 +27,11 @@ _DEFAULT_PEER_PORT = 2380
 
 Peers = frozenset[tuple[str, str]]
 """Members' names, each with a peer URL."""
-ReadKubeSystem = Callable[[Iterable["MemberClient"]], Awaitable[str]]
-"""Returns a digest of the etcd's Namespace kube-system, or "" if it has none."""
+ReadKubeSystem = Callable[[Iterable[Any]], Awaitable[str]]
+"""Is given `MemberClient`s, and returns a digest of their etcd's Namespace kube-system, or "" if it has none.
+
+Their type is not named here, because client.py depends on this file.
+"""
 
 
 def peers_of(members: Iterable[Member]) -> Peers:
@@ -105,7 +105,7 @@ class KnownCluster:
             self._digest_due_at = -math.inf
 
     async def refresh_kube_system_digest(
-        self, cluster_id: int, voters: Iterable[MemberClient], now: float
+        self, cluster_id: int, voters: Iterable[Any], now: float
     ) -> None:
         """Read kube-system from a connected cluster, if that is due. `now` is in monotonic seconds.
 
@@ -121,7 +121,7 @@ class KnownCluster:
                 self.fingerprint = replace(self.fingerprint, kube_system_digest=digest)
                 self._digest_due_at = now + _REREAD_SECONDS
 
-    async def admit(self, found: MemberList, clients: list[MemberClient]) -> None:
+    async def admit(self, found: MemberList, clients: list[Any]) -> None:
         """Raise UnknownCluster unless the etcd behind `clients`, whose members are `found`, may be used."""
         known = self.fingerprint
         cluster_id = found.header.cluster_id
