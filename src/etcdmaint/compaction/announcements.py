@@ -52,7 +52,7 @@ class AnnouncementTracker:
 
     - `is_current`, from the moment that a compaction is confirmed;
     - `is_broken`, once etcd shows that an overdue announcement is not carried out;
-    - neither, while we do not know: at the start, and after `require_new_confirmation`.
+    - neither, while we do not know: at the start, and when `require_new_confirmation` ends `is_current`.
     """
 
     clock: Clock
@@ -157,7 +157,7 @@ class AnnouncementTracker:
     def _needs_first_check(
         self, announcement: Announcement | None, waited_seconds: float, interval: float
     ) -> bool:
-        """Return whether to ask etcd about an announcement now. Before any is overdue, each is checked once."""
+        """Return whether it is time to ask etcd about an announcement that it was not asked about yet."""
         if announcement is None or announcement == self._asked_for:
             return False
         # While compaction works, the observer gets one interval to see the next one without our request.

@@ -66,7 +66,7 @@ class Participant:
     owner: tuple[str, ...] = ()
     """The namespace, name and kind of the object that asks. Empty outside the operator."""
     has_room: Callable[[], Awaitable[bool]] | None = None
-    """Asked before a round, which is skipped if the pages that a compaction copies may exceed the quota."""
+    """Asked of the participant in use. A round is skipped if the pages that it copies may exceed the quota."""
     is_wanted: Callable[[], Awaitable[bool]] | None = None
     """Asked of all participants before a round, which is skipped if any says no."""
     require_room: Callable[[MemberClient, int], Awaitable[None]] | None = None
@@ -81,8 +81,8 @@ class Compactor:
 
     Both use the connection of the last of the `participants`, and that list is reordered to choose another:
 
-    - If a connection fails in either task, `_try_another` moves it to the front. No reordering awaits anything,
-      so the tasks need no lock for it.
+    - If the connection may be at fault for an error in either task, `_try_another` moves it to the front. No
+      reordering awaits anything, so the tasks need no lock for it.
     - If etcd denies reading the key, `try_new_connection` moves each untried connection to the end as it joins,
       so that corrected credentials take effect without waiting for an interval.
     """

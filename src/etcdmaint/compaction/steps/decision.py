@@ -63,7 +63,7 @@ class CompactionSpace:
     dbSize does not shrink after a compaction, so a step that used it all would leave none for later work.
     """
     snapshot_in_progress: bool = False
-    """Whether a client is downloading a snapshot. Until that ends, etcd cannot reuse any page."""
+    """Whether a client is downloading a snapshot. etcd cannot reuse the pages that it frees meanwhile."""
     nospace_armed: bool = False
     disks: Sequence[MemberDisk] = ()
     """The members' volumes. They are checked only while NOSPACE is armed."""
@@ -156,8 +156,8 @@ def _describe_disk_shortage(member_disk: MemberDisk, values: ValueSizes | None) 
     disk = member_disk.disk
     copied_bytes = disk.status.db_size_in_use
     if values is not None:
-        # While a backup downloads a snapshot, etcd reuses no page, so all copies add up. Assume that one is
-        # running unless the member's metrics rule it out.
+        # While a backup downloads a snapshot, etcd reuses no page that it frees, so all copies add up.
+        # Assume that one is running unless the member's metrics rule it out.
         snapshot_is_possible = backup_state(disk.metrics) is not BackupState.NO
         estimate = copied_by_compaction(values, deleted=math.inf, snapshot=snapshot_is_possible)
         copied_bytes = min(copied_bytes, estimate)

@@ -1,7 +1,7 @@
 """Computes how many revisions one compaction may delete, so that the pages that it copies fit.
 
-To delete an old value, etcd writes a copy of its page with the values that remain. So a compaction grows the
-file before it frees anything, and a nearly full etcd must be compacted in steps of a few revisions each.
+To delete an old value, etcd writes a copy of its page with the values that remain. So a compaction can grow
+the file before it frees anything, and a nearly full etcd must be compacted in steps of a few revisions each.
 
 The copies depend on the number of old values, but a step is given in revisions. This file converts between the
 two. A usual revision changes one key or a few. A mass deletion (of a range, or by an expired lease) can delete
@@ -41,7 +41,7 @@ class HistoryToCompact:
     mass_deleted_keys: int = 0
     """How many more keys mass deletions have removed. They may all be in any one of the revisions."""
     assume_snapshot: bool = False
-    """Whether a client may be downloading a snapshot. etcd then reuses no page, so the copies need more."""
+    """Whether a client may be downloading a snapshot. No copy can then reuse the pages of an earlier one."""
 
     @property
     def keys(self) -> int:

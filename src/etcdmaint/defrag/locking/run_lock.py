@@ -253,8 +253,8 @@ class RunLock:
 
     def _refuse_last_tickets(self, ticket_state: Tickets) -> None:
         """Raise LockHeld, unless this run may go on without a lock when too few tickets are left."""
-        # The operator's automatic recovery from NOSPACE never goes without a lock. An EtcdDefrag, which no
-        # person attends either, does only if etcd has no tickets at all. A person's command always may.
+        # The automatic recovery from NOSPACE never goes without a lock. An EtcdDefrag, which no person
+        # attends either, does only if etcd has no tickets at all. A person's command always may.
         if self.tickets.automatic or (self.tickets.unattended and ticket_state.count):
             raise LockHeld("etcd is full, and its last tickets are left for `etcdmaint rescue`")
 

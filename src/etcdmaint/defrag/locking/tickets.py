@@ -6,9 +6,9 @@ move, deletes the lowest tickets in one transaction, which only one client can w
 moves from 100 to 101, renewing it to 103, and releasing it to 104. If no move is made for the takeover time,
 the owner counts as dead, and another client may release the lock. docs/decisions/0102 has the format.
 
-The count of tickets stores one more fact that a full etcd could not store otherwise. Fewer than 32 record a
-"hold": the operator has stopped recovering this etcd from NOSPACE, and leaves it to a person. That has nothing
-to do with who holds the lock.
+The count of tickets stores one more fact that a full etcd could not store otherwise. A count from 1 to 31
+records a "hold": quota protection has stopped recovering this etcd from NOSPACE, and leaves it to a person.
+That has nothing to do with who holds the lock.
 
 The functions below read and refill the tickets. `TicketLock`, at the end, is one client's side of the lock.
 """
@@ -73,7 +73,7 @@ class Tickets:
 
     @property
     def hold_is_recorded(self) -> bool:
-        """Under NOSPACE: whether the operator has left the recovery to a person."""
+        """Under NOSPACE: whether quota protection has left the recovery to a person."""
         return 0 < self.count < HOLD_BELOW_TICKETS
 
     @property
@@ -186,8 +186,8 @@ class TicketLock:
     `abandon`. The parameter `tickets` is always the tickets as just read.
 
     There are three kinds of client. A person's command may use the reserved tickets. An `unattended` client,
-    such as an EtcdDefrag, may not. An `automatic` one is the operator's recovery from NOSPACE: it is unattended
-    too, and in addition never changes a full etcd without this lock.
+    such as an EtcdDefrag, may not. An `automatic` one is quota protection's recovery from NOSPACE: it is
+    unattended too, and in addition never changes a full etcd without this lock.
     """
 
     def __init__(

@@ -36,7 +36,7 @@ class CompactionWaits:
         self._metrics_at_wait_start: dict[int, MemberMetrics | None] = {}
         """The members that compact, with their metrics when that was first seen."""
         self._done_waiting_for: set[int] = set()
-        """The members that have had their wait: a compaction was seen to end, or a probe found none."""
+        """The members not waited for again: a compaction followed the awaited one, or a probe found none."""
         self._waited_seconds = 0.0
         self._waiting_since: float | None = None
         """The time of the last `poll`, if the run has been waiting for a compaction since."""

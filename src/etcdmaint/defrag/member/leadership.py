@@ -1,8 +1,9 @@
 """Moves etcd's leadership away from a member before that member is defragmented.
 
-A leader that defragments stalls the writes of the whole cluster, so it should hand over first. But a transfer
-has a cost too: the new leader gives every lease its whole TTL again. Keys that were about to expire, such as
-Kubernetes Events, then stay longer and pile up, which can fill an etcd that is near its quota.
+A leader that defragments renews no lease, so clients could lose their locks and sessions. It should therefore
+hand over first. But a transfer has a cost too: the new leader gives every lease its whole TTL again. Keys that
+were about to expire, such as Kubernetes Events, then stay longer and pile up, which can fill an etcd that is
+near its quota.
 
 This module measures that cost and carries the transfer out. Whether to transfer is decided in `checks/`.
 """

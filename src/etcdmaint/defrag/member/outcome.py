@@ -61,8 +61,9 @@ def infer_outcome(
     """Return what became of the Defragment for the member in `row`, from its present `metrics` and `sizes`.
 
     `lock_value` is the lock's last value, which may mark another member or none. `trust_missing_mark` says
-    that this member cannot have been asked without being marked. That is false under NOSPACE, when the lock
-    cannot be written. `failure` is the error that this process got for the call, if any.
+    that this member cannot have been asked without being marked. That is false if this process has sent the
+    call itself, and under NOSPACE, when the lock cannot be written. `failure` is the error that this process
+    got for the call, if any.
     """
     mark = lock_value if lock_value is not None and lock_value.member == row.member_id else None
     ran = _ran_by_count(mark, metrics)
@@ -88,7 +89,7 @@ def infer_outcome(
     if not had_to_shrink and not still_due(rule, sizes):
         return Conclusion(Resolution.INFERRED)
 
-    # The defragmentation has not happened. What remains is whether a restart has cut it short.
+    # The defragmentation does not seem to have finished. What remains is whether a restart has cut it short.
     if restart_was_seen:
         return Conclusion(Resolution.RESTARTED)
     got_no_answer = failure is None or isinstance(failure, ConnectionLost | RPCTimeout)

@@ -3,7 +3,7 @@
 `status.failures` is the length of the current streak of such runs. The wait doubles with each: 5, 10, 20
 minutes, up to 6 hours. A streak is of one of two kinds, and the reason of the last run tells which:
 
-- Runs that failed, or left their trigger in place. `back_off` then delays every new run.
+- Runs that failed, or left their trigger in place. `back_off` then delays scheduled and triggered runs alike.
 - Empty runs, which a threshold in `spec.when` triggered, but which found no member worth defragmenting.
   Nothing is broken then, so `after_empty_runs` delays only the runs that a threshold would trigger.
 """

@@ -7,7 +7,8 @@ decision out.
 The operator can be killed between creating a run and recording it, and must neither lose nor double that run.
 So a run takes two decisions. The first asks for the run, under a name that follows from its time, and leaves
 its tick due. The controller creates the run, and passes the outcome to the second decision as `inputs.attempt`.
-Only that one moves the schedule on. After a crash in between, the same name is simply asked for again.
+Only that one moves the schedule on. After a crash in between, the tick's run is asked for again, under the same
+name. A tick that is skipped takes only one decision.
 
 `decide` comes first, followed by its steps, the schedule's arithmetic, the three triggers, and the conditions.
 """

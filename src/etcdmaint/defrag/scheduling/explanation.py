@@ -1,9 +1,8 @@
 """Chooses the message of an EtcdDefragPolicy's condition Active, which tells a user why no run is created now.
 
 Several reasons can apply at once, and some come and go with each measurement of the database's size. Each
-change of the message is a write to etcd, so a message that followed them all would add to the very growth that
-the policy fights. This module therefore has two jobs: to name the most important reason, and to keep the stored
-message for as long as it is still true.
+change of the message is a write to etcd, so the message should not follow them all. This module therefore has
+two jobs: to name the most important reason, and to keep the stored message for as long as it is still true.
 
 The status stores only the message, and no code for its reason. So to learn which reason was named last time,
 we search the stored message for each reason's text. `withheld.py` has those texts.
@@ -37,7 +36,7 @@ def active_message(
     """Return the message for a policy that is allowed to create runs.
 
     `new_status` is the status that is about to be written, and `healthy` its condition Healthy. `no_run_reason`
-    is what kept the schedule or `spec.when` from creating a run just now, or None if nothing was due.
+    is what kept the schedule or `spec.when` from creating a run just now, if a reason was given.
     `makes_run` says that a run is being created.
     """
     stored_message = _stored_message(inputs)
@@ -47,7 +46,7 @@ def active_message(
         # The next decision, a moment later, writes the result. So this one needs no write.
         return stored_message or "A run is due."
     reason = _reason_to_name(inputs, new_status, no_run_reason, stored_message)
-    # `spec.when` needs two measurements in a row. While one is still missing, as after each start of the
+    # A threshold needs two measurements in a row. While one is still missing, as after each start of the
     # operator, there is nothing new to say.
     awaits_measurement = reason is withheld.UNDECIDED
     if (

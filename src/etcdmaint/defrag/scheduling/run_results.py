@@ -238,6 +238,7 @@ def _can_prove_success(run: PolicyRun, cause: RunCause | None) -> bool:
     """Return whether this run ends the streak, provided that it was not empty, failed or futile."""
     if cause is RunCause.NO_SPACE:
         return False  # Only a later measurement shows that, in `check_alarm`.
+    # A dry run proves nothing. One for a threshold needs no test here, because it counts as empty or futile.
     if cause in (None, RunCause.SCHEDULE):
         return not run.is_dry_run
     return True
