@@ -55,7 +55,8 @@ def status_if_worth_writing(
     new = new.model_copy(update=status_columns(measurement.members, new.conditions))
     is_same_cluster = measurement.cluster_id in (None, old.cluster_id)
     if is_same_cluster and not measurement.restored:
-        # Keep the size samples, except those from before a restore that no running leader has seen.
+        # Keep the size samples, except those from before a restore that no running leader has seen. Such a
+        # sample has a revision below `earliest_revision`.
         sizes = EtcdConnectionStatus.from_object(obj).sizes
         kept_sizes = tuple(each for each in sizes if each.revision >= measurement.earliest_revision)
         new = new.model_copy(update={"sizes": kept_sizes})

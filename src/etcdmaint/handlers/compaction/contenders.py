@@ -9,7 +9,8 @@ compaction, they keep a connection open and register it with the process's `Comp
 hold those elections. They write no status and post no Event.
 
 The reporting is left to the leader's controllers in `handlers/clusters/`, which register the same object with a
-connection of their own. Both registrations share one task, so there is still one election per interval.
+connection of their own. Both registrations share one `Compactor`, which can use either connection if the other
+fails. So there is still one election per interval, and a change of the Lease does not move its time.
 """
 
 from __future__ import annotations

@@ -23,9 +23,7 @@ def parse_interval_seconds(resource: Resource, obj: Json) -> float:
 
 
 def active_interval_seconds(resource: Resource, obj: Json) -> float:
-    """Return the interval as `parse_interval_seconds` does, but 0 if the object is invalid, paused or
-    being deleted.
-    """
+    """Return the result of `parse_interval_seconds`, or 0 if the object is invalid, paused or being deleted."""
     metadata = obj["metadata"]
     if metadata.get("deletionTimestamp") or is_paused(metadata.get("annotations")):
         return 0.0

@@ -4,10 +4,10 @@ The run (`etcdmaint.defrag`) knows nothing of Kubernetes, and calls a `DefragEnv
 can wait for a long time, during which its object may be edited, deleted, or taken by Cozystack's etcd-operator,
 which may serve this kind too. So `look` reads everything anew, and tells the run by an exception not to go on:
 
-- RunGone: the object is deleted or is another controller's. The run ends without a status write.
+- RunGone: the object no longer exists or is another controller's. The run ends without a status write.
 - StopRequested: the object now asks for something else, so the controller must start the run afresh.
-- ClusterNotReady or KubeError: the run may not or cannot act now. It waits and tries again, so no failed
-  request is retried here.
+- Others, such as ClusterNotReady or KubeError: the run may not or cannot act now. It decides itself whether to
+  wait and try again, so no failed request is retried here.
 """
 
 from __future__ import annotations
@@ -100,9 +100,8 @@ class DefragEnvironment:
             await deps.coexistence.check_run(obj)
             target = await deps.clusters.find(self.ref.namespace, self.cluster_ref)
         except Forbidden as error:
-            if (
-                error.status == HTTPStatus.UNAUTHORIZED
-            ):  # a failed login may pass, and is no missing right
+            # A failed login may pass, and is no missing right.
+            if error.status == HTTPStatus.UNAUTHORIZED:
                 raise
             message = f"this operator lacks a right: {error}"
             raise ClusterNotReady("Forbidden", message) from None
@@ -229,9 +228,8 @@ async def write_run_status(
     try:
         if known is not None:
             updated = await deps.update_status(ref, known, wanted)
-            has_written = (
-                updated is not known
-            )  # `update_status` returns its argument if nothing has changed
+            # `update_status` returns its argument if nothing has changed.
+            has_written = updated is not known
             if has_written:
                 return updated
         # Without a write, the API server has not confirmed that `known` is current, so read the object.

@@ -115,7 +115,7 @@ class PolicyState(DeferrableObject):
     """When the spec of `spec_seen_generation` was first seen."""
     spec_seen_generation: int = -1
     unrecorded_create: _UnrecordedCreate | None = None
-    """Set by `_create_run`, and cleared once the status is written or `_resume_unrecorded_attempt` ends it."""
+    """Set by `_create_run`, and cleared by `_record_decision` or `_resume_unrecorded_attempt`."""
     waiting_for_slot_since: datetime | None = None
     """Since when a due run has waited for one of the operator's slots for concurrent runs."""
     last_reported_attempt: RunAttempt | None = None
@@ -439,11 +439,10 @@ class PolicyController(Controller[PolicyState]):
 
     async def _find_abandoned_runs(self, namespace: str) -> set[str]:
         """Return the UIDs of the unfinished runs in this namespace that another controller has given up."""
+        # Iterate over a copy, because `_on_run` may change the dictionary during an await.
         return {
             run.ref.uid
-            for run in tuple(
-                self._other_controllers_runs.values()
-            )  # a copy, because `_on_run` may run during an await
+            for run in tuple(self._other_controllers_runs.values())
             if run.ref.namespace == namespace
             and await self._deps.coexistence.is_abandoned(run.other_writer_wrote_at)
         }
@@ -472,9 +471,8 @@ class PolicyController(Controller[PolicyState]):
             await self._resume_unrecorded_attempt(state, policy) if crd_refusal is None else None
         )
         while True:
-            self._runs_being_created.pop(
-                state.ref.uid, None
-            )  # a policy must not wait for its own entry
+            # A policy must not wait for its own entry.
+            self._runs_being_created.pop(state.ref.uid, None)
             decision = decide(self._collect_inputs(state, policy, crd_refusal, attempt))
             if decision.run_to_create is not None:
                 # Do this before any await, because the same measurement wakes the cluster's other policies too.
@@ -535,8 +533,8 @@ class PolicyController(Controller[PolicyState]):
         now = self._deps.api.server_now()
         key = self._cluster_of(state.obj)
         priority = self._slot_priority(state)
-        # The namespace of each run that gets a slot first: those of policies with a better rank, new runs, and
-        # runs that are about to be created.
+        # The namespace of each run that gets a slot first: those of policies with a higher priority, new runs,
+        # and runs that are about to be created.
         namespaces_ahead = [
             other.ref.namespace
             for other in self

@@ -121,7 +121,6 @@ def run_manifest(policy: EtcdDefragPolicy, spec: Mapping[str, Any], run: NewRun)
     run_spec: Json = {"clusterRef": {"name": reference.name}}
     if reference.kind is not ClusterKind.ETCD_CLUSTER:
         run_spec["clusterRef"]["kind"] = reference.kind.value
-    # `run.threshold_overrides` are thresholds that this run gets in place of those in the policy's rule.
     if rule := {**(spec.get("rule") or {}), **run.threshold_overrides}:
         run_spec["rule"] = rule
     if policy.spec.ttl_seconds_after_finished is not None:
@@ -180,7 +179,7 @@ async def create_policy_run(
     `spec` is the policy's spec as it was written. The new EtcdDefrag is passed to `on_created` at
     once, because the watch may take a while to show it. Raises KubeError if the outcome is not known.
 
-    `run` is what the policy has decided to create, with its name and cause. A refusal is returned as an
+    `run` is what the policy has decided to create, with its name and cause. A refusal is returned as a
     `RunAttempt` too: STAMP_FAILED means that the EtcdDefrag could not be created.
     """
     try:

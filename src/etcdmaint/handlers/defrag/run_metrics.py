@@ -79,7 +79,7 @@ class RunMetrics:
             by_cluster.setdefault(self._deps.resolver.key(tracked.obj), []).append(run)
             if not run.phase.is_terminal:
                 # An orphan is an unfinished run that no task is working on.
-                # Tasks start only once the controller has `has_listed_all` all runs.
+                # Tasks start only once the controller has listed all runs.
                 orphans += (
                     runs.has_listed_all and tracked.task is None and not tracked.is_being_deleted
                 )
