@@ -2,7 +2,7 @@
 
 Some seeds may be down, have an outdated member list, or lead to another cluster by now. So all are asked at
 once, and their answers are compared. To connect, `ClusterClient` calls `member_lists`, `check_one_cluster` and
-`newest_member_list`, in this order. The functions after those build the errors for failed attempts.
+`newest_member_list`, in this order. Most functions after those build the errors for failed attempts.
 
 A seed is vacant if no member is there any more. A deleted machine in a cloud drops packets, so each request to
 it would take a whole timeout. `unanswered_endpoints` finds such addresses, and `VacantClient` stands in there.

@@ -250,9 +250,9 @@ def room_in_batch(
 def purge_reserve(usage: QuotaUsage, *, last_resort: bool = False) -> int:
     """Return by how many bytes a purge that begins now keeps the file below the quota.
 
-    That is the usual 5 % of the quota. In a fuller file, the purge must still be able to work, because nothing
-    else frees space there. So it reserves only half of what is left, but at least 1 %. As a `last_resort`,
-    a file that is already above 95 % reserves just that 1 %.
+    That is the usual 5 % of the quota. In a file above 90 %, the purge must still be able to work, because
+    nothing else frees space there. So it reserves only half of what is left, but at least 1 %. As a
+    `last_resort`, it reserves just that 1 % in a file that is already above 95 %.
     """
     usual = _FILE_RESERVE * usage.quota
     smallest = _MIN_FILE_RESERVE * usage.quota
@@ -412,7 +412,7 @@ def disk_need(
     reserve = min(_DISK_RESERVE, volume // 10)
     if urgent:
         reserve = min(reserve, in_use)
-    copy = in_use * 11 // 10  # A tenth more, because the copy's pages may be packed less tightly.
+    copy = in_use * 11 // 10  # The usual estimate. `largest_copy` is the worst case.
     return DiskNeed(file, copy, wal_that_fits(wal, file=file, volume=volume), reserve)
 
 
