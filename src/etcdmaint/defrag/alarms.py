@@ -6,6 +6,7 @@ has therefore not defragmented, as long as it runs and applies the writes of its
 
 `disarm_nospace_if_safe` is the entry point. `_Disarmer.run` checks what forbids the disarming, disarms, and
 verifies that the alarm stays away. If it does not, the cause is kept for the advice to the user.
+The CORRUPT alarm is never disarmed.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@ operator's quota protection goes on hold: it leaves etcd full until a person act
 that, because a member below its quota logs even the writes that it refuses, and a disarmed alarm lets the
 client go on. So runs ask `find_hold` first.
 
-Other processes must learn of a hold, but a full etcd accepts only deletions. So a supply of keys, called
-tickets, is written in advance (`locking/tickets.py`). Deleting a few takes or releases the lock of a full etcd,
+Other processes must learn of a hold, but a full etcd refuses every put. It still deletes, so keys called
+tickets are written in advance (`locking/tickets.py`). Deleting one takes or releases the lock of a full etcd,
 and deleting nearly all records a hold. `end_hold` writes them again once etcd accepts writes.
 """
 

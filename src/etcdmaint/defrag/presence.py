@@ -71,7 +71,7 @@ class MemberPresence:
         self.largest_db_size = 0
         """The largest file seen so far. It stands in for an unknown quota after the files have shrunk."""
         self.data_compared_at = -math.inf
-        """When the caller last found the members' data equal. It is reset whenever `changed_at` is set."""
+        """When all members' data last passed a thorough comparison. It is reset when `changed_at` is set."""
         self._expected_back_seconds = patience
         self._wait_for_all_seconds = min(grace, patience)
         self._clock = clock
@@ -158,7 +158,8 @@ class MemberPresence:
         self.disarmed_without = {i: at for i, at in self.disarmed_without.items() if at > cutoff}
         self.cut_off &= self.disarmed_without.keys()
         if not self._silent_since:
-            # All members answer, so the next outage begins with a new wait of `grace` seconds.
+            # All members answer, so the next outage begins with a new wait of `grace` seconds. A member that
+            # is still gone would have had its time already.
             self._first_change_at = math.inf
 
     def note_turn(self, turn: PastTurn) -> None:

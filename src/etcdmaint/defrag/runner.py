@@ -269,7 +269,7 @@ class Runner:
     ) -> float:
         """Return how long to sleep before the next attempt, which grows with the time waited.
 
-        By default, after 20 s of waiting it is 2 s if `quickly` and 5 s otherwise, and it is never over 15 s.
+        By default, after 20 s it is usually 2 s if `quickly` and 5 s otherwise, and it is never over 15 s.
         """
         timing = self._deps.timing
         shortest = timing.quick_interval if quickly else timing.queue_interval

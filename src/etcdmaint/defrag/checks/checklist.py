@@ -12,8 +12,8 @@ that order:
 A list stops at the first check that does not pass, and the comment beside a check says what the run then does.
 A dry run makes only the checks of points 1 and 3.
 
-The checks of a run share one context object, which is not cleared between members. A check that stores
-something there for later ones is marked with "sets", and must stay before them.
+The checks of points 2 and 3 share one context object, which is not cleared between members. A check that
+stores something in its context for later ones is marked with "sets", and must stay before them.
 """
 
 from etcdmaint.defrag.checks import cluster, duration, last_moment, member
@@ -59,6 +59,7 @@ BEFORE_MEMBER = (
 # The operator lets only so many runs work at once. This is checked when the run has one of those slots.
 WITH_SLOT: Checks[CheckContext] = (cluster.before_deadline,)  # fails
 # A run that has released the lock during a wait passes these before it takes the lock again.
+# One that has waited for room in the quota passes HEALTH_CHECKS and `quota.check_writes` instead.
 BEFORE_RETURN = (cluster.caught_up, *HEALTH_CHECKS)
 
 # Does the member need a defragmentation, and can it take one? If not, it is skipped.

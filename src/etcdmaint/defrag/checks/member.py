@@ -3,7 +3,7 @@
 Defragmenting writes a new copy of the database file, and blocks the member meanwhile. The copy can fill the
 disk, and etcd can reach its quota while the member is blocked, or after leadership has moved away from it.
 
-`checklist.py` calls these checks from top to bottom with one context, `candidate`. They form two groups:
+`checklist.py` has the order of these checks, which share one context, `candidate`. They form two groups:
 
 1. From `selected_by_rule` to `room_beside_leftover`, they skip a member that needs no defragmentation or has no
    space for it. The first writes the member's role and sizes into `candidate.row`, its entry in the run's

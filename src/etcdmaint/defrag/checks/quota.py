@@ -282,7 +282,8 @@ def _skipping_fills_sooner(
     if is_about_to_fill and piled_up_bytes < gained_bytes:
         return True
     if in_use > HEADROOM_LIMIT * quota:
-        return False  # Even the defragmented file is too large. Only the expiry of keys can help.
+        # Even the defragmented file is too large. Only the expiry of keys can help, which a transfer delays.
+        return False
     if inputs.nospace_armed:
         # NOSPACE is not disarmed while this file is above 90 % of the quota.
         return file_size > HEADROOM_LIMIT * quota

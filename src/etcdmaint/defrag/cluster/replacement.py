@@ -62,7 +62,7 @@ def is_gone(findings: Collection[_Finding], *, endpoints_were_changed: bool) -> 
     if taken_over + stopped == len(findings):
         return True
     # The remaining voters may be dead, or only cut off. We give them up if a person has pointed the endpoints
-    # at the other etcd, or if that answers at most of the old addresses.
+    # at the other etcd, or if that answers at more than half of the old addresses.
     return endpoints_were_changed or 2 * taken_over > len(findings)
 
 
