@@ -148,9 +148,9 @@ class RaftLogGuard:
 
         A new hold is recorded in etcd, so that other replicas and our successor respect it too. A full etcd
         accepts deletions but no puts, so the record is made by deleting most of the tickets, the keys that
-        were written in advance to serve as a lock under NOSPACE. Such a hold lasts until a person ends it.
-        A hold that is due only to an unknown volume or memory size is not recorded, so that it can end as
-        soon as that size is stated.
+        were written in advance to serve as a lock under NOSPACE. Such a hold lasts until a person ends it,
+        even if the size that caused it is corrected. A hold that is due only to an unknown volume or memory
+        size is not recorded, so that it can end as soon as that size is stated.
 
         `live` are functions that measure the live data, each more exactly than the one before. With
         `takes_over`, a lock that is still held is ignored, because its holder has long made no progress.

@@ -3,7 +3,7 @@
 NOSPACE stops a fast writer before its raft log exhausts a member's disk or memory. Quota protection lets that
 writer go on, by compacting before etcd is full, or by rescuing a full etcd (compact, defragment, disarm). To
 know that this is safe, it needs both sizes. If one is missing, it acts only for writers of small values, whose
-log stays as short as it could get without protection. If the volume's size is missing, a full etcd is not
+log gets no longer than it could without protection. If the volume's size is missing, a full etcd is not
 rescued or compacted at all, because the pages that a compaction copies can fill the disk.
 
 Those limits are enforced elsewhere. This file finds out which sizes are missing, and words the messages.

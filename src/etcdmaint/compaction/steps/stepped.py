@@ -6,8 +6,8 @@ and the next step reuses the pages that it has freed. While a backup (a snapshot
 page is freed, so the steps wait for it.
 
 kube-apiserver's compactors elect who compacts next by writing compact_rev_key, and each such write makes the
-others skip a round. Only our last step writes that key. So if the steps are slow, the regular compaction still
-comes, and has less to do.
+others skip a round. Only our last step writes that key. Every step walks all keys, so the steps can be slow.
+The regular compaction then still comes, and has less to do.
 
 `SteppedCompaction` repeats two things: `_plan` measures the members and chooses a step, and `_take_step`
 compacts. The arithmetic is in `decision.py`. The commands that compact, purge or rewrite values use all this

@@ -53,8 +53,9 @@ def braking_threshold(
 ) -> float:
     """Return the share of the quota from which a flood is braked, between 75 and 88 %.
 
-    The result is the lowest of four limits. Three have a floor, so that a writer which would stop by itself
-    can finish. `RESERVE` is the 5 % of the quota that are to be left to the other clients.
+    The result is the lowest of four limits, three of which have a floor. A takeover alone does not lower it
+    below 85 %, so that a writer which would stop by itself can finish. `RESERVE` is the 5 % of the quota that
+    are to be left to the other clients.
     """
     # Above 90 %, NOSPACE is not disarmed without a brake. We cannot aim better than 2 %, so stay below 88 %.
     latest = HEADROOM_LIMIT - FLOOD_PROOF_SHARE

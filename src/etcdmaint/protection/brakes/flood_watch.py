@@ -297,7 +297,7 @@ class FloodWatch:
                 await self._count_where_due(member)
             self._live_estimate.note_in_use(in_use, during_flood=bool(self._proven_floods()))
             if in_use >= _REPORT_FROM_SHARE * quota and self._proven_floods():
-                # Any earlier sample will do, because the growth since then is added to it.
+                # Any sample of the last ten minutes will do, because the growth since then is added to it.
                 await self.measure(cluster, keyspace, within=math.inf)
         return self._update_floods()
 
