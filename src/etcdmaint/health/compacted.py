@@ -8,8 +8,8 @@ revision (the head).
 seen to exist: etcd refuses the read if a compaction has passed it. etcd counts that as a failed request, so
 after a refusal we continue from the head. No compaction then causes two refusals.
 
-`CompactionObserver` collects this evidence. The functions after it turn the evidence into the health check
-Compaction, and do no I/O.
+`CompactionObserver` collects this evidence. The functions from `judge_history` on turn it into the health
+check Compaction, and do no I/O.
 """
 
 from __future__ import annotations

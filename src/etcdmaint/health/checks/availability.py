@@ -2,9 +2,8 @@
 
 `checklist.run_checks` calls each function that takes a `Survey`.
 
-`survey.members_without_status` are the members that gave no status, and `survey.measurable_without_status` the
-same without learners that have never started.
-`passed_if_all_answered` passes a check, unless there are such members: it is then "not checked".
+`survey.measurable_without_status` leaves out learners that have never started. While any other member gives no
+status, `passed_if_all_answered` returns "not checked".
 
 `survey.answers()` yields (ID, name, status) of the members that gave a status. `survey.earlier_scrape` and
 `survey.latest_scrape` are two scrapes of /metrics. A failure that is not *urgent* can wait for working hours.

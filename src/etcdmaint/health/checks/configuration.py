@@ -1,6 +1,6 @@
 """Checks how the cluster is set up: its quotas, releases, compaction and voters. Does no I/O.
 
-Such faults show no symptom until etcd is full or a member fails, so each check looks for one in a survey of
+Such a fault can go unnoticed until etcd is full or a member fails, so each check looks for one in a survey of
 the members. The checks of quotas and releases cannot pass while a member is silent, and are then "not checked".
 """
 

@@ -13,8 +13,7 @@ from etcdmaint.quantities import rough_duration
 
 @dataclass(frozen=True, slots=True)
 class MemberReadings:
-    """A member's latest metrics (`latest_metrics`), and those of the same process `seconds` earlier
-    (`earlier_metrics`).
+    """A member's latest metrics, and those of the same process `seconds` earlier.
 
     Without an earlier reading, `earlier_metrics` is empty and `seconds` is 0.
     """

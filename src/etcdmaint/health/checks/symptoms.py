@@ -4,9 +4,9 @@ etcd gives 100 ms (--warning-apply-duration), 80 % of the file descriptors and t
 stream. The alerts in its contrib/mixin give 1 % of the requests. The other limits are our own margins: one slow
 request is never a symptom.
 
-A member's `MemberReadings` are its latest metrics (`latest_metrics`), and those from `seconds` earlier
-(`earlier_metrics`). With only one scrape, `earlier_metrics` is empty and `seconds` is 0. A `Load` is a kind of
-work that stands out, such as watches or large reads, with the memory that it can explain.
+A member's `MemberReadings` are its latest metrics, and those from `seconds` earlier. With only one scrape,
+`earlier_metrics` is empty and `seconds` is 0. A `Load` is a kind of work that stands out, such as watches or
+large reads, with the memory that it can explain.
 
 `check_each_member` calls a check's `judge` for every member. The check fails if any member fails, and
 is otherwise "not checked" if `judge` has returned None for one.
@@ -69,7 +69,6 @@ def read_latency(survey: Survey) -> Check:
             f"{member.name} takes {1000 * usual:.0f} ms to read one key "
             f"(the median of {len(timed.seconds)} reads)"
         )
-        # `network_seconds` is the part of a read that the network may explain.
         if usual - timed.network_seconds > SLOW_SECONDS:
             slow.append(text)
         elif timed.network_seconds > SLOW_SECONDS:

@@ -166,6 +166,8 @@ def step_size(
     - Normally the step is small enough to fit even if a snapshot begins, during which no page is reused.
     - If such steps are too slow, it may take nearly all of `free_bytes`, and counts on there being no snapshot.
     - If the writes fill etcd before this compaction ends, there is no later chance, so the quota is ignored.
+
+    Neither risk is taken if mostly new objects fill etcd, because a compaction then frees little.
     """
     revisions = _revisions_fitting_disks(
         inputs, free_bytes, revisions_to_compact, mass_deleted_keys

@@ -4,10 +4,11 @@ The regular compactor, usually kube-apiserver, compacts every five minutes by de
 intervals of history. A fast writer can fill the quota sooner. Compacting early prevents that, but takes history
 from watchers, and makes the regular compactor skip its next round. So it is done as late as is safe.
 
-A compaction frees its pages only at its end, and the next one cannot begin before. So history peaks at what is
-written during the time that is kept plus two compactions: at 5 MB/s, with 60 s kept and compactions of 20 s,
-that is 500 MB. The aim is to stay below 80 % of the quota (`NEARLY_FULL_SHARE`). If the peak would exceed 90 %
-(`HEADROOM_LIMIT`), the situation is called critical, and less history is kept.
+A compaction walks the old live keys first, so it frees its pages only at its end, and the next one cannot begin
+before. So history peaks at what is written during the time that is kept plus two compactions: at 5 MB/s, with
+60 s kept and compactions of 20 s, that is 500 MB. The aim is to stay below 80 % of the quota
+(`NEARLY_FULL_SHARE`). If the peak would exceed 90 % (`HEADROOM_LIMIT`), the situation is called critical, and
+less history is kept.
 
 `GrowthTracker` has three parts, in this order: `add` records samples, the properties and short methods predict
 from them, and `choose_goal` picks the sample up to whose revision history is to be dropped.
@@ -320,7 +321,7 @@ class GrowthTracker:
         """
         if not self.will_be_nearly_full:
             return None
-        # Revision 1 is the empty store, so it counts as compacted.
+        # Revision 1 is the empty store. A compaction to it cannot be seen, so it counts as compacted.
         compacted_revision = max(compacted_revision, 1)
         keep_seconds = retention.keep_seconds
         if not self.may_fill_before_regular_round(retention):
@@ -359,8 +360,8 @@ class GrowthTracker:
         """Whether to keep less history than normal, because compacting only to `goal` would not be enough.
 
         That is so if the normal history does not fit at this write rate, and etcd would pass 90 % of its quota
-        before the compaction after this one has ended. `goal` is None if no history is old enough to be
-        dropped.
+        before the compaction after this one has ended. `goal` is None if too little history is old enough
+        to be dropped.
         """
         if not self._samples or not self.may_fill_before_regular_round(retention):
             return False

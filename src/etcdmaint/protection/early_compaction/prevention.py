@@ -136,9 +136,8 @@ class EarlyCompactionDriver:
 
         # The steps that are still to come.
         self._steps_may_follow_until = -math.inf
-        self._revision_before_mass_deletion = (
-            0  # the next revision deletes too many keys for a step; 0 for none
-        )
+        # The revision after this one deletes too many keys for a step; 0 for none.
+        self._revision_before_mass_deletion = 0
 
     @property
     def is_quota_near(self) -> bool:
@@ -467,9 +466,7 @@ class EarlyCompactionDriver:
 
     @property
     def _is_mostly_new_objects(self) -> bool:
-        """Whether a compaction would mostly copy: new objects fill etcd, or did so and little was written
-        since.
-        """
+        """Whether a compaction would mostly copy: new objects fill etcd, or did so with few writes since."""
         until = self._last_flood_revision
         return self._is_flooded_with_new_objects or (
             until > 0 and not self.growth.writes_exceed_copy_limit(until)

@@ -277,8 +277,8 @@ class AutomaticRescuer:
 
         Two checks can refuse the rescue, and each is given a function that measures the live data.
         `find_obstacle` runs before any history is dropped. `find_remaining` runs after that, before the first
-        defragmentation. A `brake` makes the API server deny new objects of the writer that has filled etcd, as
-        the last step.
+        defragmentation. A `brake` makes the API server deny new objects of the writer that has filled etcd,
+        once NOSPACE is disarmed.
         """
         self._has_seen_unresolved_outage = True
         self._refill_at = -math.inf

@@ -101,9 +101,9 @@ class RescueCompaction:
         self._chosen_revision = head
 
     async def compact(self, connection: ClusterConnection, data_compared_at: float) -> None:
-        """Return when every voter has compacted, except those that are known to be down.
+        """Return when every voter has compacted, except those that the rescue goes on without.
 
-        `data_compared_at` is the monotonic time at which the members were last found to hold the same data.
+        `data_compared_at` is the monotonic time at which a thorough comparison of the members last passed.
         """
         client = connection.client()
         cluster = connection.cluster

@@ -1,4 +1,4 @@
-"""Measures the live data of a full etcd, so that the operator repeats no rescue that cannot help.
+"""Measures the live data of a full etcd, so that quota protection repeats no rescue that cannot help.
 
 A rescue compacts, defragments and disarms NOSPACE. It cannot make the file smaller than the live data: the
 newest value of each key, and the leases. If those fill the quota, it drops history and blocks members in vain.
@@ -92,7 +92,7 @@ class LiveDataMeter:
 
     def __init__(self, clock: Clock, timeout: float) -> None:
         self.defragmented = False
-        """Set by the caller if its rescue has left NOSPACE armed, and cleared by `_calibrate`."""
+        """Set by the caller if its rescue has defragmented, yet left NOSPACE armed. `_calibrate` clears it."""
         self.leases = 0
         """The number of leases when they were last counted."""
         self._clock = clock
@@ -173,7 +173,7 @@ class LiveDataMeter:
         if not self._real_to_predicted_size:
             return 0
         if await self._bytes_left_of_count(member) * self._real_to_predicted_size > max_bytes:
-            # The deletions since the last count are only estimated, so confirm this by a new count.
+            # The deletions since the last count are only estimated, so count again if the pause is over.
             await self.measure(member)
         size = round(self.bytes_after_rescue * self._real_to_predicted_size)
         return size if size > max_bytes else 0

@@ -2,7 +2,7 @@
 
 A rescue compacts all history, defragments every member and disarms NOSPACE. It cannot help if the live data
 (the newest value of each key) fills the quota. It does harm if a copy of the database fills a disk, or if a
-defragmentation takes so long that a liveness probe restarts the member. So the operator asks three times:
+defragmentation takes so long that a liveness probe restarts the member. So the protector asks three times:
 
 - `find_before_outage`, while etcd accepts writes: an obstacle makes the condition Protected false.
 - `find_before_compaction`, under NOSPACE: an obstacle prevents the compaction.

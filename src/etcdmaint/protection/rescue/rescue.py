@@ -1,4 +1,4 @@
-"""Makes a full etcd accept writes again, for `etcdmaint rescue` and for the operator.
+"""Makes a full etcd accept writes again, for `etcdmaint rescue` and for quota protection.
 
 A rescue compacts history, defragments every member and disarms NOSPACE. Compaction comes first because a
 defragmentation copies all that is in use, and a copy that fills the disk stops the member. It is left out
@@ -104,7 +104,7 @@ class RescuePreview:
     warnings: tuple[str, ...] = ()
     """What the defragmentations would warn of, if the rescue `collects_warnings`."""
     is_protection_on_hold: bool = False
-    """Whether the operator leaves etcd full, because more writes could exhaust a member's disk or memory."""
+    """Whether quota protection leaves etcd full, as more writes could exhaust a member's disk or memory."""
 
     def drops_history(self, limit: Fraction = HEADROOM_LIMIT) -> bool:
         """Whether the rescue of this full etcd has to compact, if files may take `limit` of their quota."""
@@ -149,7 +149,7 @@ class RescueOutcome:
 
 @dataclass(slots=True)
 class Rescue:
-    """One rescue: call `preview`, ask the person, then call `carry_out`. The operator calls only the last.
+    """One rescue: call `preview`, ask the person, then call `carry_out`. Quota protection calls only the last.
 
     Its steps raise RunOver to end the rescue early, and `carry_out` turns that into a `RescueOutcome`.
     """
