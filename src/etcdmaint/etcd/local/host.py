@@ -116,7 +116,7 @@ class LocalHosts:
             with suppress(OSError):
                 is_server = process == member.process and member.is_embedded
                 is_server |= (process / "comm").read_bytes().startswith(_API_SERVERS)
-                if is_server and not _loopback_ports(process) <= foreign_ports:
+                if is_server and not _uses_only(process, foreign_ports):
                     yield process
 
 
@@ -188,12 +188,12 @@ def _cluster_id(member: LocalMember) -> int:
     return cluster_id
 
 
-def _loopback_ports(api_server: Path) -> set[str]:
-    """Return the ports of an API server's etcd servers, with "" for any that is not on loopback."""
+def _uses_only(api_server: Path, loopback_ports: set[str]) -> bool:
+    """Whether all etcd servers of this API server are on this host's loopback address, at these ports."""
     flags = flags_of(api_server)
     urls = flags.get("--etcd-servers", "").split(",")
     urls += re.findall(r"[#;]([^,;]*)", flags.get("--etcd-servers-overrides", ""))
     found = (
         re.fullmatch(r"https?://(?:127\.0\.0\.1|localhost|\[::1\]):(\d+)", url) for url in urls
     )
-    return {match[1] if match else "" for match in found}
+    return all(match is not None and match[1] in loopback_ports for match in found)
