@@ -200,6 +200,12 @@ def test_only_the_api_server_of_another_local_etcd_does_not_count(host, flags, c
     assert host.sizes() == (4300, 4300 if counts else None)
 
 
+def test_an_empty_url_of_another_etcd_hides_no_api_server(host):
+    host.start_etcd(6, "--listen-client-urls=http://127.0.0.1:2479,", cluster=2)
+    host.start(8, "kube-apiserver", 500, "--etcd-servers=https://10.0.0.1:2379")
+    assert host.sizes() == (4300, 4300)
+
+
 def test_of_k3s_only_the_growth_is_the_members_and_its_file_has_the_count(host):
     host.start(7, "k3s-server", 900)
     host.etcd.is_embedded = True
