@@ -420,8 +420,9 @@ class Examination:
         """
         first_scrape = self.survey.latest_scrape
         answering_ids = [each for each, _, _ in self.survey.answers()]
-        watch = await self._watch_between_scrapes(facts, member_id, answering_ids, read_interval)
-        facts = counts.with_writers(facts, watch.activity)
+        facts, watch = await self._watch_between_scrapes(
+            facts, member_id, answering_ids, read_interval
+        )
 
         examined_seconds = max(time.time() - first_scrape.at, watch.seconds)
         statuses = await self._statuses(answering_ids)
@@ -449,8 +450,10 @@ class Examination:
 
     async def _watch_between_scrapes(
         self, facts: DiagnosisFacts, member_id: int, answering_ids: list[int], read_interval: float
-    ) -> _Watch:
+    ) -> tuple[DiagnosisFacts, _Watch]:
         """Watch the writes and time some reads, between two scrapes of /metrics, and update `survey`.
+
+        Returns the facts with the writers and their rates, and the watch.
 
         The survey's own scrape cannot serve as the first, or our counting would be taken for the clients' load.
         """
@@ -460,11 +463,13 @@ class Examination:
             reading_seconds = self.watching_seconds if facts.quorum_read_succeeded else 0.0
             reads = group.create_task(time_reads(self.cluster, reading_seconds, read_interval))
             activity = await self._watch_writes(facts, member_id)
+        # The clock of `activity` runs on, so take the rates now. After a slow scrape, they would be too low.
+        facts = counts.with_writers(facts, activity)
         latest = await self._scrape(list(_metrics_by_member(earlier)))
         self.survey = replace(
             self.survey, earlier_scrape=earlier, latest_scrape=latest, reads=reads.result()
         )
-        return _Watch(
+        return facts, _Watch(
             activity=activity,
             before=earlier.members.get(member_id),
             after=latest.members.get(member_id),

@@ -1,0 +1,61 @@
+"""Tests that the write rates of a diagnosis do not depend on how long the members take to give /metrics."""
+
+from __future__ import annotations
+
+from typing import Any
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis.facts import DiagnosisFacts
+from etcdmaint.diagnosis.measuring import examination
+from etcdmaint.diagnosis.measuring.examination import Examination
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health.survey import Scrape, Survey
+from etcdmaint.storage.object_reader import ObjectReader
+from etcdmaint.storage.writes.activity import WriteActivity
+
+
+async def test_a_slow_scrape_does_not_lower_the_write_rate(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = Mock()
+    clock.monotonic.return_value = 0.0
+    object_reader = ObjectReader(Keyspace())
+
+    async def scrape_for_four_seconds(*_: Any) -> Scrape:
+        clock.monotonic.return_value += 4
+        return Scrape(at=clock.monotonic())
+
+    async def watch_100_writes_in_two_seconds(*_: Any) -> WriteActivity:
+        activity = WriteActivity(clock, object_reader)
+        activity.add(
+            KeyValue(
+                key=b"/app/key",
+                value=b"value",
+                create_revision=1,
+                mod_revision=revision,
+                version=revision,
+                lease=0,
+            )
+            for revision in range(1, 101)
+        )
+        clock.monotonic.return_value += 2
+        return activity
+
+    monkeypatch.setattr(Examination, "_scrape", scrape_for_four_seconds)
+    monkeypatch.setattr(Examination, "_watch_writes", watch_100_writes_in_two_seconds)
+    monkeypatch.setattr(examination, "time_reads", AsyncMock(return_value={}))
+    examining = Examination(
+        cluster=Mock(),
+        survey=Survey(cluster_id=1, observation=Mock()),
+        report=Mock(),
+        object_reader=object_reader,
+        counting_seconds=1,
+        watching_seconds=2,
+    )
+
+    facts, _ = await examining._watch_between_scrapes(
+        DiagnosisFacts(members=()), member_id=1, answering_ids=[1], read_interval=1
+    )
+
+    assert facts.writes_per_second == 50
