@@ -3,8 +3,8 @@
 Begin with `facts.py`, which defines the data from the types in `model/`. The command `diagnose` then takes
 three stages:
 
-1. `measuring/` gathers the `Facts`, from a running etcd or a database file. `old_revisions/` samples the
-   history.
+1. `measuring/` gathers the `DiagnosisFacts`, from a running etcd or a database file. `old_revisions/`
+   samples the history.
 2. `conclusions.py` applies the rules in `findings/` and `analysis/`, which turn the facts into findings, each
    with its advised steps. `remedies/` words the steps that several findings share.
 3. `planning/` finds the cause of a full etcd, and orders the steps of all findings into one numbered plan.

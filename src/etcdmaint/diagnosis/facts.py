@@ -336,7 +336,7 @@ class DiagnosisFacts:
     has_helm: bool = False
     """Whether a Secret of a Helm release was seen."""
     has_brake_policy: bool | None = None
-    """Whether the admission policy of `etcdmaint brake` exists; None if no writer could be stopped so."""
+    """Whether the admission policy of `etcdmaint brake` exists; None where no brake could be set."""
 
     # Compression by etcdmaint's gateways, which are proxies between the API servers and etcd.
     gateways: int = 0
@@ -411,7 +411,7 @@ class DiagnosisFacts:
 
     # Set while the advice is planned and checked.
     obstacles: Mapping[AdvisedCall, str] = field(default_factory=dict)
-    """Why an advised command would refuse to run, in a sentence."""
+    """What the checks of an advised command have against it, in a sentence."""
     copy_is_too_large: bool = False
     """Whether `defrag` would skip a member as it is now, for a lack of time or of room on its disk."""
     raised_quota: int = 0

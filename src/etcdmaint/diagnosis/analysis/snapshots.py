@@ -26,7 +26,8 @@ _LEANER_BELOW_SHARE = 0.75
 _LEANER_BELOW_SHARE_WITH_SNAPSHOT = 0.95
 # All members apply the same writes, so a file that outgrows another by this factor suggests a snapshot.
 _SUSPICIOUS_GROWTH_FACTOR = 2
-# A member that will be full this soon is at risk. This is ten minutes, the most history that Kubernetes keeps.
+# A member that will be full this soon is at risk. This is ten minutes, the most history that Kubernetes keeps
+# by default.
 _URGENT_SECONDS = USUAL_HISTORY_SECONDS
 
 

@@ -205,7 +205,7 @@ class SpaceAnalysis:
         return self.bytes_by_part[LIVE] + self.non_key_bytes // 2
 
     def is_enough_to_free(self, gain: int) -> bool:
-        """Return whether `gain` fewer bytes are no longer nearly full, and two thirds of the way to 70 %.
+        """Return whether freeing `gain` bytes leaves at most 80 %, and goes two thirds of the way to 70 %.
 
         A file of 910 MB in a quota of 1,000 MB is 210 MB above the target, so 140 MB are enough.
         """

@@ -87,7 +87,7 @@ def name_members_too_small_for(facts: DiagnosisFacts, quota: int) -> str:
 
 
 def describe_limiting_volume(facts: DiagnosisFacts) -> str:
-    """Return sentences on the fullest limiting volume, with a leading space; "" if there is none."""
+    """Return sentences to append on the limiting volume with the least free space; "" if there is none."""
     for member, disk in limiting_volumes(facts):
         fills_before_quota = 0 < member.usage < 1 and disk.fills_before_quota(member.quota)
         warning = " The volume is full before the quota is." if fills_before_quota else ""

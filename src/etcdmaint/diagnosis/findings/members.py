@@ -137,7 +137,7 @@ def _can_go_on_without_missing(facts: DiagnosisFacts) -> bool:
 def _defrag_after_missed_rescue(facts: DiagnosisFacts) -> AdviceStep | None:
     """Return the step that defragments a member which was down during `rescue`; None if none will be.
 
-    Under NOSPACE, we advise that command to compact, defragment and disarm the alarm. A member that it skips
+    Under NOSPACE, we advise `rescue`, which compacts, defragments and disarms the alarm. A member that it skips
     keeps its full file, and can arm NOSPACE again when it returns.
     """
     # The advised rescue waits for members that have just restarted or run in Pods, so none misses it.

@@ -1,4 +1,4 @@
-"""Gathers the `Facts` of a diagnosis.
+"""Gathers the `DiagnosisFacts` of a diagnosis.
 
 Begin with `examination.py` for a running etcd, or `file_examination.py` for a database file. The other files
 gather single parts: `contents.py` measures what etcd stores.

@@ -156,7 +156,7 @@ class MemberConnection:
                 await self._keep_for_later_or_close(channel, since)
 
     async def _find_out_why_silent(self, since: float, *, probe_seconds: float) -> None:
-        """Store why the attempt that began at `since` gets no answer, in case that it times out.
+        """Store why the attempt that began at `since` gets no answer, in case it times out.
 
         gRPC does not distinguish a host that drops packets from a process that hangs. A plain connection does,
         because the host accepts it even for a process that hangs.
