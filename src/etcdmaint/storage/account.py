@@ -39,7 +39,7 @@ _BUCKETS: Final = {b"lease": LEASES, b"authUsers": USERS, b"authRoles": USERS}
 
 
 def parts_of_buckets(buckets: Mapping[bytes, tuple[int, int]]) -> Counter[str]:
-    """Return the bytes by part, from `DatabaseFile.other_buckets`."""
+    """Return the bytes by part, from `DatabaseFile.measure_other_buckets`."""
     parts = Counter[str]()
     for name, (_, size) in buckets.items():
         parts[_BUCKETS.get(name, METADATA)] += size

@@ -6,6 +6,7 @@ answers faster. All take a `plaintext`: a stored value after decryption and deco
 
 Custom resources are stored as JSON or CBOR. A built-in object is stored as the four bytes PROTOBUF_MAGIC, and a
 protobuf message that has the object in its field `raw`. proto/attribution.proto declares the few fields used.
+Characters that are not printable in a name are escaped.
 """
 
 from __future__ import annotations

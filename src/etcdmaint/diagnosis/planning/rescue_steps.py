@@ -40,7 +40,7 @@ def rescue_steps(
     learners = full_learners(facts)
     # A member that is named as down, and comes back, would be left full.
     call = advised_run(facts, AdvisedCommand.RESCUE, accept_down=not _awaits_members(facts))
-    # The diagnosis has read a data directory, and no running etcd.
+    # The diagnosis has read a stopped member's own database file, and no running etcd.
     if facts.is_stopped_members_file:
         yield from _plain_etcd(facts)
     # A learner's file can shrink only once history is dropped. If the bytes in use leave room in the quota,
@@ -107,7 +107,7 @@ def _describe_loss(facts: DiagnosisFacts) -> str:
 
 
 def _liveness_probe_hint(facts: DiagnosisFacts) -> Iterator[AdviceStep]:
-    """Yield the hint that a liveness probe may kill members, if any is stopped or has just restarted."""
+    """Yield the hint that a liveness probe may kill members, if any is missing or has just restarted."""
     if facts.statefulset:
         return  # For Pods, the rescue reads the probe itself.
     if facts.is_stopped_members_file:

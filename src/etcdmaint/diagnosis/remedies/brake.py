@@ -1,6 +1,6 @@
 """Advises `etcdmaint brake` where a client fills etcd with new objects of one resource.
 
-A person who is paged often cannot stop that client. A brake makes the API server deny its new objects for a
+Often the person on call cannot stop that client. A brake makes the API server deny its new objects for a
 while, by means of an admission policy that has to be installed first. A brake that is too wide would deny the
 objects of healthy workloads, so `_scope_of` chooses its resource, namespace and writer, or advises none.
 
@@ -150,7 +150,7 @@ def _scope_of(facts: DiagnosisFacts, cause: ObjectGroup) -> BrakeScope | None:
         or "/" in cause.resource
         or cause.resource.startswith(("(", "-"))
     )
-    # The policy was not looked for (None, as opposed to False) where no brake could be set.
+    # False means that the policy is missing. None means that no brake could be set, or that the lookup failed.
     if facts.has_brake_policy is None:
         return None
     if not is_object or cause.percent <= _MAJORITY_PERCENT:

@@ -279,8 +279,8 @@ def raise_quota_step(
     ):
         return enlarge
     if not (size := larger_quota(facts)):
-        # The quota is not known, so the person has to compare. For example: "To make room, and 1.7Gi is over
-        # 80% of the members' quota, double their --quota-backend-bytes".
+        # The quota is not known, so the person has to compare. For example: "If all of it is needed, and 1.7Gi
+        # is over 80% of the members' quota, double their --quota-backend-bytes".
         live = "it" if facts.live_bytes is None else format_size(_live_bytes(facts))
         return AdviceStep(
             f"{condition}, and {live} is over 80% of the members' quota, double their "

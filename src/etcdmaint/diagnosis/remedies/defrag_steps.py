@@ -130,7 +130,7 @@ def adapt_to_leader_transfer(
         # `defrag` can do without a transfer, if a flag allows it to defragment the leader in office.
         why = AdviceStep(f"With the next command, {decision.message}.", role=StepPurpose.WARNING)
         return [why, _with_call(facts, step, replace(step.call, leader_may_stay=True))]
-    # `defrag` would skip the leader, so name only the followers in the command.
+    # A scheduled run would skip the leader, so name only the followers in the command.
     followers = frozenset(each.name for each in due if each.role == "follower")
     why = AdviceStep(
         f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "

@@ -89,7 +89,8 @@ def steps_against_excess_live_data(
     """Return the steps for the group `excess`: a larger quota, a deletion, and what prevents a repeat.
 
     The first step has the `role`. The deletion comes first if it is harmless and possible now, and frees the
-    `needed` bytes. Otherwise the larger quota does.
+    `needed` bytes or takes the whole group. Otherwise the larger quota does. But while etcd takes writes,
+    undeletable objects begin with the repair of their controller or definition.
     """
     nospace_armed = AlarmKind.NOSPACE in facts.alarms
     # This is set if the objects wait for a finalizer, or have lost their CustomResourceDefinition.

@@ -1,6 +1,6 @@
 """Says how long a purge through the API server takes, and names a quicker method with its price. Pure.
 
-`purge_steps.py` appends that to its step. A *group* is an `ObjectGroup`: objects of one resource.
+`purge_steps.py` appends that to its step.
 """
 
 from __future__ import annotations

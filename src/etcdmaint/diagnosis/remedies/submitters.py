@@ -51,7 +51,7 @@ def runs_to_blame_on_submitter(group: ObjectGroup) -> WorkflowRuns | None:
 
 
 def _is_mostly_owned_by_one_run(group: ObjectGroup) -> bool:
-    if not group.subgroup:  # The objects with most of the bytes have nothing in common.
+    if not group.subgroup:  # No sample was read, or its objects have too little in common.
         return False
     owner_kind, _, _owner_name = group.subgroup.owner.partition("/")
     return is_workflow_run(group.subgroup.owner_api_group, owner_kind)
