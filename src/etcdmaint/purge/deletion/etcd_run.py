@@ -48,7 +48,8 @@ _TRANSIENT_REASONS: Final = ("NoSpace", "MemberUnreachable", "NoReader")
 class _RestFits(Exception):
     """A compaction has made room for all remaining objects, so the slow deletion in portions can end.
 
-    The loop over the portions has no early exit, so `compact` raises this, and `_delete_group` catches it.
+    The loop over the portions can only finish or give up. So `compact` raises this, and `_delete_group`
+    catches it.
     """
 
 

@@ -77,7 +77,7 @@ class Dependents:
         """Decode these objects, and index them by their owners. Raises KmsUnavailable."""
         for entry in entries:
             at = self._keyspace.locate(entry.key)
-            # INTERNAL is what the API server stores for itself, and does not serve as objects.
+            # The API server stores some resources for itself, and does not serve them as objects.
             if at is None or (at.group, at.resource) in INTERNAL_RESOURCES:
                 continue
             if self._namespace in ("", at.namespace):

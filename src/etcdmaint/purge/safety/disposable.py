@@ -401,7 +401,7 @@ def _why_an_owner_may_recreate(
 ) -> Objection | None:
     """Return an objection if an owner at any level cannot be read, or is a custom resource that may still act.
 
-    This is the first half of the third rule. Every owner counts, because k3s marks none as a controller.
+    This is a part of the third rule. Every owner counts, because k3s marks none as a controller.
     """
     seen = list(deletion_metadata.owners)
     to_visit = deque(seen)
@@ -430,7 +430,7 @@ def _why_its_creator_may_recreate(
 ) -> Objection | None:
     """Return an objection if the object has no controller, unless `--creator` names its creator.
 
-    This is the second half of the third rule. Without a controller, some client has created the object, and
+    This is a part of the third rule. Without a controller, some client has created the object, and
     only that client knows whether it would create the object again.
     """
     for owner in deletion_metadata.owners:
@@ -489,7 +489,7 @@ def who_may_create_it_again(location: Location, deletion_metadata: DeletionMetad
     """Return the tool or controller that may create a deleted object again, in words; else "".
 
     This is none of the rules above: it only describes an object to the user. So it answers for any kind, also
-    those without a row, and looks only at the direct controller.
+    those without a row, and does not look beyond the direct owners.
     """
     if is_helm_revision(location):
         return ""

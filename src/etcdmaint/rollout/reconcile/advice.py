@@ -127,7 +127,6 @@ def _migrated_by_audit(state: RolloutState) -> Condition:
 
 def _with_remedy(state: RolloutState, ready: Condition) -> Condition:
     """Return a Ready that is not True, with the remedy for its reason where one is known."""
-    # Missing rights and a missing etcd come first, because no other remedy helps while they last.
     if state.lacks_rights:
         return Condition(False, Forbidden.reason, GRANT_RIGHTS_ADVICE)
     if state.spec.cluster_ref is None or isinstance(state.etcd.fault, ClusterNotFound):
@@ -193,7 +192,7 @@ def _remedy_for_api_servers(state: RolloutState, ready: Condition) -> str:
 
 def _remaining_step(state: RolloutState) -> str:
     """Return what is left to do although Ready is True, or ""."""
-    # `kubeadm upgrade` would drop flags that the API servers need.
+    # `kubeadm upgrade` would change the API servers' flags, or that cannot be ruled out.
     upgrade = state.survives_upgrade
     upgrade_warning = upgrade.message if upgrade and not upgrade.status else ""
 
@@ -226,7 +225,10 @@ def _remaining_step(state: RolloutState) -> str:
 
 
 def _have_api_servers_compressed(state: RolloutState) -> bool:
-    """Return whether API servers may have compressed by themselves, as they report or the status remembers."""
+    """Return whether API servers may have compressed by themselves, as they report or the status remembers.
+
+    The gateways' keys in etcd do not show what API servers have compressed.
+    """
     servers = state.api_servers
     migration = state.status_at_start.migration
     if servers and (servers.resources_seen_compressed or servers.loaded_policy_hashes):

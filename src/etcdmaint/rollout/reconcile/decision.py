@@ -8,7 +8,8 @@ A compression policy alone does not make etcd smaller. That takes these steps:
 2. An administrator gives the file to each API server (`etcdmaint compression install`), which compresses what
    it writes from then on. The API servers have converged once all have loaded the file.
 3. With spec.migration.enabled, the stored objects are then written again: by a StorageVersionMigration where
-   that is safe, and otherwise by a command that a person runs.
+   that is safe, and otherwise by a command that a person runs. Events are left to expire, and resources in
+   another etcd are not migrated.
 4. Once a compaction has dropped the old values, an EtcdDefrag shrinks etcd's file.
 
 `decide` goes through the steps, whose rules are in publishing.py (1 and 2) and migration.py (3 and 4). The
@@ -73,8 +74,8 @@ def decide(state: RolloutState) -> RolloutDecision:
     """Return the next action, or the status, for a StorageCompressionConfiguration.
 
     Each step returns either its result, or an action that it needs first. In that case, the controller carries
-    the action out, adds the outcome to `state`, and calls this function again from the top. No action is asked
-    for twice in one reconcile, so each call gets further.
+    the action out, adds the outcome to `state`, and calls this function again from the top. An action is asked
+    for only once in a reconcile, except that the room in etcd is measured again after a scan.
     """
     server = strictest_server(state)
     publication = decide_publication(state, server)
@@ -140,7 +141,7 @@ def is_under_way(
 ) -> bool:
     """Return whether the migration is likely to go on within seconds, so that the operator should look soon.
 
-    That is not so if no migration is enabled, or if it waits for a person.
+    That is not so if no migration is enabled, or if it is blocked until a person acts.
     """
     if not (state.api_servers and converged and status and status.phase):
         return False
@@ -165,7 +166,7 @@ def min_current_audit_revision(state: RolloutState, migration: MigrationStatus |
     """
     if migration is None:
         return state.gateways_changed_revision
-    # A command that takes all resources is working through them, although the status still asks for a person.
+    # If all resources are left to the command, it may be at work although the status still asks for a person.
     has_stopped = (
         migration.reason in REASONS_NEEDING_A_PERSON
         and migration.reason not in _REASONS_LEAVING_ALL_TO_COMMAND

@@ -63,8 +63,8 @@ class EtcdIdentity:
 class RolloutState:
     """What one reconcile knows so far about the object, its etcd and its API servers.
 
-    A field that an action fills has its default until then. So look into `completed_actions` to tell "not
-    checked yet" from "nothing found".
+    Until an action fills a field, that has its default, or what an earlier reconcile has found. So look into
+    `completed_actions` to tell "not checked yet" from "nothing found".
     """
 
     # The object and its etcd.
@@ -136,7 +136,7 @@ class RolloutState:
     A reconcile can last minutes, so this is checked just before a migration is planned or a rewrite starts.
     """
     revision: int = 0
-    """etcd's revision, as last read by PLAN (before its scan), READ_PROGRESS or SCAN_RESOURCE (after theirs).
+    """etcd's revision, as read before the scan of PLAN, or at the end of READ_PROGRESS or SCAN_RESOURCE.
 
     It is stored in the status, to record when the migration began or when a resource was finished.
     """
@@ -157,7 +157,7 @@ class RolloutState:
     companion_candidates: tuple[ResourcePlan, ...] = ()
     """Small pending resources that are safe to migrate at the same time. Set by FIND_COMPANIONS."""
     usage: QuotaUsage | None = None
-    """How full etcd's quota is. Set by MEASURE_ROOM. The slow SCAN_RESOURCE and FIND_COMPANIONS reset it."""
+    """How full the quota is. MEASURE_ROOM and PLAN set it. SCAN_RESOURCE and FIND_COMPANIONS reset it."""
     migration_risk: Condition | None = None
     """Why a StorageVersionMigration could change the objects, if FIND_RISK has found a cause, now or before."""
     written: tuple[int, int] = (0, 0)

@@ -2,12 +2,13 @@
 
 API servers get the policy as a file in a ConfigMap. Gateways, the proxies that compress for API servers before
 Kubernetes 1.38, get it as a key in etcd. A file that an API server cannot load keeps it from starting, and all
-API servers of one etcd need the same file. So the policy is held back if it is invalid, if an API server would
-refuse it, or if another StorageCompressionConfiguration for the same etcd takes precedence.
+API servers of one etcd need the same file. So the file is held back if it is invalid, if an API server would
+refuse it, or if another StorageCompressionConfiguration for the same etcd takes precedence. Gateways get their
+policy even if an API server would refuse the file.
 
-Each `decide_` function returns a condition for the status. If that needs a read or a write first, it returns
-the `RolloutAction` instead. The controller carries it out, adds it to `state.completed_actions`, and
-asks again.
+Each decision here gives a condition for the status. If that needs a read or a write first, the function returns
+the `RolloutAction` instead. The controller carries it out, adds it to `state.completed_actions`, and asks
+again.
 """
 
 from __future__ import annotations
@@ -77,8 +78,8 @@ def _keep_earlier_file(state: RolloutState, refusal: Condition) -> RolloutAction
     """Report that the new file is refused, and that the ConfigMap keeps the one that was published before.
 
     That file may have the format of KEP-6264's draft, which lists the entries in `resources`. Kubernetes 1.38
-    expects `compressionResources`, and does not start with the draft. CORRECT_FILE converts such a file, and
-    leaves any other alone.
+    expects `compressionResources`, and does not start with the draft. CORRECT_FILE converts such a file, or
+    withdraws it if Kubernetes cannot express its meaning. It leaves a good file alone.
     """
     if RolloutAction.CORRECT_FILE not in state.completed_actions:
         return RolloutAction.CORRECT_FILE
@@ -200,7 +201,7 @@ def why_rollout_is_blocked(state: RolloutState) -> Condition | None:
 def decide_convergence(state: RolloutState) -> RolloutAction | Condition | None:
     """Return the condition Converged, which says whether all API servers follow the file, or have it checked.
 
-    Return None if API servers play no part, because they cannot compress and no migration is enabled.
+    Return None if API servers are not asked, as when they cannot compress and no migration is enabled.
     """
     if state.api_servers is None:
         return None

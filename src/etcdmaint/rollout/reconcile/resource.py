@@ -7,8 +7,8 @@ which writes in batches and checks each object. Small resources further down the
 with the first one, as its companions.
 
 `decide_next_resource` finds out where the resource stands. `_start_if_safe` starts its StorageVersionMigration,
-`_follow_migration` watches it, and `_finish_resource` takes the resource off the queue. After a failure,
-`_defer` moves it to the end of the queue, so that it does not hold up the others.
+`_follow_migration` watches it, and `_finish_resource` takes the resource off the queue. After a failure, or if
+objects could change, `_defer` moves it to the end of the queue, so that it does not hold up the others.
 
 Each of them returns the new status, and an action if it lacks a fact or needs a write. The controller carries
 the action out, adds it to `state.completed_actions` and its result to `state`, and asks again from the top. So
