@@ -1,8 +1,9 @@
 """Finds out whether the objects that fill etcd may be deleted directly in etcd, past the API server.
 
-Under NOSPACE, or while the API servers are down, a diagnosis advises `storage purge --in-etcd`. That only
-removes keys. It is unsafe for objects whose ordinary deletion does more, such as calling a webhook. So this
-file checks whether the API servers are down, and which of the largest resources are safe to delete in that way.
+Only under NOSPACE, or while the API servers are down, may a diagnosis advise `storage purge --in-etcd`. That
+just removes keys. It is unsafe for objects whose ordinary deletion does more, such as calling a webhook. So
+this file checks whether the API servers are down, and which of the largest resources are safe to delete in that
+way.
 
 The result, `deletable_in_etcd`, maps each safe resource to the storage prefix of its cluster, such as
 /registry, which tells the advised command where the keys are.

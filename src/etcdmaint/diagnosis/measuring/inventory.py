@@ -125,9 +125,8 @@ class Inventory:
         self._use_sample()
         await self._link.map_concurrently(self._count_namespace, range(len(self.samples)))
         least, likely, most = self.live_size
-        is_impossibly_large = (
-            3 * likely > 4 * self._in_use_bytes
-        )  # Over a third more than all that is in use.
+        # The estimate is over a third above all that is in use.
+        is_impossibly_large = 3 * likely > 4 * self._in_use_bytes
         is_too_vague = most - least > self._in_use_bytes
         if is_impossibly_large or is_too_vague:
             # The sample has met a rare large value, and cannot tell how many there are.
@@ -369,9 +368,8 @@ def _add_unread_values(
         return rows
 
     return [
-        *extrapolate(
-            inside, unread_inside, namespace_row=""
-        ),  # "" keeps each value's own namespace.
+        # "" keeps each value's own namespace.
+        *extrapolate(inside, unread_inside, namespace_row=""),
         *extrapolate(outside or inside, unread - unread_inside, namespace_row=OTHERS_ROW_NAME),
     ]
 

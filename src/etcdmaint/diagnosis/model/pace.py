@@ -129,7 +129,7 @@ class RetentionEstimate:
 
 @dataclass(frozen=True, slots=True)
 class GrowthRates:
-    """How fast an etcd grows. The rates are in bytes of its file."""
+    """How fast an etcd grows. The rates of live data and of history are in bytes of its file."""
 
     bytes_until_full: float
     """The bytes until the quota or the volume is full."""
@@ -165,7 +165,7 @@ class GrowthRates:
 
 
 class _MemberSpace(NamedTuple):
-    """A member's sizes. The first field comes first, so that `min` finds the member with the least room."""
+    """A member's sizes. `bytes_until_full` comes first, so that `min` finds the member with the least room."""
 
     bytes_until_full: int
     in_use_bytes: int

@@ -25,7 +25,8 @@ from etcdmaint.storage.writes.latest_changes import MAX_CHANGE_BYTES
 _LIVE_DRAWS = 24
 _SEARCH_REQUESTS = 120
 _DELETED_DRAWS = 8
-# If finding the prefixes with deleted keys takes longer, etcd is distant or busy, so rounds get less effort.
+# If finding the prefixes with deleted keys takes longer, as from afar or on a busy machine, rounds get less
+# effort.
 _SLOW_SECONDS = 0.8
 _MIN_EFFORT = 0.3
 _LISTING_SECONDS = 1.0

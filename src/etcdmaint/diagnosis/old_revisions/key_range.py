@@ -41,7 +41,7 @@ class KeyRange:
     old_bytes: float = 0.0
     """The sum of all estimates so far of the old revisions in this range."""
     lifetimes: list[int] = field(default_factory=list)
-    """The revisions from creation to deletion, for each sampled key."""
+    """The revisions from creation to deletion, for each followed key that was created after the compaction."""
     has_updates: bool = False
     blocks: WeightedRows[Span] | None = None
     """The parts of a very wide range. Each estimate then samples only one, which stands for all."""

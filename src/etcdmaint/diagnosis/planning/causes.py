@@ -3,9 +3,9 @@
 A full etcd can be rescued: compacted, defragmented, and its NOSPACE alarm disarmed. But that frees only old
 revisions and free pages. Live data needs a deletion or a larger quota, and a busy writer fills etcd again.
 
-`cause_of` first tries the special cases in `_CAUSES`, in which the file's contents would mislead or are not
-known. Otherwise `_by_part` blames a part of the file, such as live data or old revisions. The functions after
-it put that into words, and then choose the steps.
+`cause_of` first tries the special cases in `_CAUSES`, such as a member with a smaller quota, or contents that
+are not known. Otherwise `_by_part` blames a part of the file, such as live data or old revisions. The functions
+after it put that into words, and then choose the steps.
 
 Three shares of the quota recur. Below 90 %, a rescue disarms NOSPACE. Below 80 %, etcd is no longer reported
 as nearly full. A deletion aims at 70 %, so that some room is left.
@@ -223,7 +223,7 @@ def _unknown_quota(space: SpaceAnalysis) -> SpaceCause | None:
     return SpaceCause(text, space.facts.largest_groups, (raise_quota, _RESCUE_AGAIN))
 
 
-# The first that returns a cause wins, so those that explain the situation precede those that judge the file.
+# The first that returns a cause wins.
 _CAUSES = (
     _dropped_by_rescue,
     _outlived_alarm,
@@ -461,6 +461,9 @@ def _min_bytes_for_purge(space: SpaceAnalysis, excess: ObjectGroup) -> float:
     It must bring etcd down to 80 % of the quota, which ends the finding. It must also bring it down to 70 %, or
     else free half of the group. With a quota of 1000 MB and 900 MB that no rescue frees, that is 100 MB for a
     group of 150 MB, 150 MB for one of 300 MB, and never more than 200 MB. A wholly disposable group is exempt.
+
+    This does not decide whether a deletion is advised at all: one of unknown gain, or of leases or users, is
+    advised regardless.
     """
     to_end_finding = space.unreclaimable_bytes - NEARLY_FULL_SHARE * space.quota
     to_reach_target = _bytes_above_target(space)
