@@ -52,7 +52,7 @@ _NOT_DUE = ("NotSelected", "BelowThreshold", "Learner")
 
 @dataclass(frozen=True, slots=True)
 class RescueResult(CommandResult):
-    """How a rescue ended. The fields' names are the keys of its JSON and YAML output."""
+    """How a rescue ended. The keys of its JSON and YAML output are made from the fields' names."""
 
     exit_code: ExitCode
     reason: str
@@ -224,7 +224,7 @@ def refused_for_room(refusal: RunOver, findings: RescuePreview, flags: str) -> R
     if refusal.reason == NoDiskSpace.reason:
         advice += "; run this again then; --volume-size overrides a stated or measured size"
     # The rescue reserves space for a copy of all live values, which its defragmentation makes. A file that is
-    # well below its quota needs no defragmentation, so the separate commands may still fit.
+    # below 90 % of its quota needs no defragmentation, so the separate commands may still fit.
     if findings.members_with_nospace and any(
         row.db_size_before and row.db_size_before <= HEADROOM_LIMIT * (row.quota_bytes or 0)
         for row in findings.rows

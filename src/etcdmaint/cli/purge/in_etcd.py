@@ -2,8 +2,8 @@
 
 This works without an API server, but also skips its authorization, admission and finalizers, and nothing
 confirms that the etcd is the right one. So this file first checks that the resource can do without those steps,
-that only one Kubernetes cluster uses this etcd, and that the members have the same data. Before the question,
-it prints which cluster is changed and what is skipped.
+that the members have the same data, and, unless --storage-prefix is given, that only one Kubernetes cluster
+uses this etcd. Before the question, it prints which cluster is changed and what is skipped.
 """
 
 from __future__ import annotations
@@ -100,9 +100,10 @@ async def _plan_deletion(
 ) -> PurgeInEtcd:
     """Return a purge that has the counted objects in two groups, to be deleted one after the other.
 
-    Deleting one of the `plain_objects` only writes a tombstone. Deleting one of the `owners` also makes
-    Kubernetes' garbage collector rewrite objects that it owns, which takes more space. Objects that can go in
-    neither group, such as a Job that has Pods, stay, and are counted in `request.result`.
+    Deleting one of the `owners` makes Kubernetes' garbage collector rewrite objects that it owns, which takes
+    more space than the tombstone of one of the `plain_objects`. If etcd has room to rewrite everything, all
+    objects may be left in `plain_objects`. Objects that can go in neither group, such as a Job that has Pods,
+    stay, and are counted in `request.result`.
     """
     are_events = request.resource == EVENTS
     deleter = KeyDeleter(

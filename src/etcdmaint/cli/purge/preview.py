@@ -313,7 +313,8 @@ class Preview:
         """Return the flags that the user could add to select only a part of these objects.
 
         An object that was updated lately, or whose last write is unknown, may be in use. --older-than leaves
-        such objects out, but a selector might not. So if there are any, no selector is suggested.
+        such objects out, but a selector might not. So if there are any, a selector is suggested only
+        with --disposable.
         """
         selection = self._request.selection
         only_some_are_old = 0 < self._last_writes[WRITTEN_EARLIER] < self._last_writes.total()

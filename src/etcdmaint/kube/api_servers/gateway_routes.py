@@ -120,7 +120,7 @@ async def check_routes(
         faults += (f"{each} refuses the probe" for each in refusing)
     elif refusing:
         faults.append(refused_probe_message(name))
-    # `known.incomplete_reason` says why an API server may be down or unknown, and so was not probed.
+    # An API server that is down or unknown was not probed, so that counts as a fault too.
     fault = "; ".join(filter(None, [*faults, known.incomplete_reason]))
     return GatewayRoutes(
         known.count,

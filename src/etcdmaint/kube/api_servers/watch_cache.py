@@ -35,9 +35,9 @@ _ACCEPT_ONLY_METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8
 # Asks for an empty list, which still has the cache's revision. An API server whose cache is off or not ready
 # passes the list on to etcd. Together with a namespace, this selector then limits that read to one key.
 _SELECT_NO_OBJECT = "&fieldSelector=metadata.name%3Detcdmaint-no-such-object"
-# Followed by a name, this reads an object's current version from etcd, and not from the cache. A list with both
-# a limit and a revision bypasses the cache, and for a single name the revision is only a lower bound. See
-# `ShouldDelegateExactRV` and `ValidateListOptions` in k8s.io/apiserver.
+# Followed by a name, this reads an object's current version from etcd, and not from the cache. The API server
+# passes a list of one name with a limit and a revision on to etcd, and takes that revision only as a lower
+# bound. See `ShouldDelegateExactRV` and `ValidateListOptions` in k8s.io/apiserver.
 _UNCACHED_BY_NAME = "limit=1&resourceVersion=1&fieldSelector=metadata.name%3D"
 # Of so many keys, the newest is used to test where a resource is stored.
 _SAMPLE_KEYS = 20

@@ -149,7 +149,7 @@ class PodTunnels:
         state = await self.state(endpoint.host)
         pod = f"Pod {endpoint.host} {state.text}"
         # The Pod's status may be old if its node cannot be reached. So trust it only if the tunnel's failure
-        # concerns the Pod itself (`failure_concerns_pod`), and not the path to the node.
+        # concerns the Pod itself, and not the path to the node.
         if (of_pod and state.stopped) or (refused and not state.ready):
             fault = f"etcd {'is stopped' if state.stopped else 'does not listen'}: {pod}"
             return MemberUnreachable(fault, unreachable_reason=UnreachableReason.POD_NOT_RUNNING)
