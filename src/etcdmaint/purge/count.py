@@ -85,7 +85,8 @@ def row_of(match: PurgeMatch, now: float = 0.0, *, with_labels: bool = False) ->
 def _bytes_written_on_deletion(match: PurgeMatch) -> int:
     """Return what etcd's file gains if the API server stores the object again to delete it.
 
-    That is 0 for an object that is not stored again, and UNKNOWN for one that was not read.
+    That includes the record of its removal. It is 0 for an object that is not stored again, and UNKNOWN for one
+    that was not read, or cannot be.
     """
     is_rewritten = match.is_rewritten_on_deletion
     if is_rewritten is None:

@@ -198,8 +198,8 @@ class ValueSample:
         folder = entries[0].key.rpartition(b"/")[0] + b"/"
         prefix_keys = await count_keys(folder + subgroup.name_prefix.encode())
         if subgroup.namespace:
-            # The prefix is only in this namespace, so compare it with the resource's bytes in all that were
-            # sampled: 1,000 keys of 10 kB are half of 20 MB, which would be 2,000 such keys.
+            # The subgroup is in one namespace, so compare its prefix with the bytes that all picks stand for.
+            # For example, 1,000 keys of 10 kB are half of 20 MB, which would be 2,000 such keys.
             resource_bytes = self._step_bytes * total_weight
             all_keys = resource_bytes / _mean_value_bytes(entries)
         else:

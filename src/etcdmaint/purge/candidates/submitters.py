@@ -4,9 +4,9 @@ The engine's controller writes each run last, and creates its Pods, so it looks 
 what a schedule, a trigger or a client has submitted, so `diagnose` names that submitter instead. This chooses
 only the advice: a label can be copied, so it never decides what a purge takes.
 
-`runs_behind` draws a sample of objects, and follows each to its topmost run, such as from a Pod to its TaskRun
-and on to the PipelineRun. `_submitter_of` reads the submitter from that run's metadata (`DeletionMetadata`,
-which a purge reads too). `WorkflowRuns` then says on what most of the sample agree.
+`runs_behind` draws a sample of objects. `WorkflowRuns.with_owners` follows each one step towards its topmost
+run, such as from a TaskRun to its PipelineRun. `_submitter_of` reads the submitter from that run's metadata
+(`DeletionMetadata`, which a purge reads too). `WorkflowRuns` then says on what most of the sample agree.
 
 Sources: workflow/common/convert.go, workflow/cron, workflow/creator and workflow/util in argo-workflows
 f016ad89; pkg/resources/create.go in tektoncd/triggers 08890297; the triggers of Argo Events.

@@ -65,7 +65,7 @@ class PortionWriter(ABC, Generic[Item]):
 
     @abstractmethod
     def _room(self, size: int, items: int) -> float:
-        """Return the most bytes that a portion may have, if it consists of so many `items` of `size` bytes.
+        """Return the bytes that can be written, if a portion has so many `items`, of `size` bytes in all.
 
         The answer depends on the portion, because room must remain for the compaction that follows it.
         """

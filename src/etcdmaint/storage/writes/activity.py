@@ -45,7 +45,7 @@ _MIN_WRITES = 0.1
 _MEAN_OVER_WRITES: Final = 100
 # etcd starts a watch at the present if its start revision is 0.
 _FROM_NOW: Final = 0
-# etcd's version of a key counts the writes since its creation, and is 0 in the event of its deletion.
+# etcd's version of a key counts the writes since its creation, and is 0 in a watch event for its deletion.
 _VERSION_OF_DELETED_KEY: Final = 0
 _VERSION_OF_NEW_KEY: Final = 1
 
