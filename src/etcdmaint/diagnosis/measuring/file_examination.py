@@ -206,7 +206,7 @@ def _with_deletion_details(
     if not sample:
         return group
     object_reader = value_sample.object_reader_for(group.resource)
-    # A Secret may still be needed by a Certificate or by a Helm release, so look those up in the file.
+    # A Certificate may need its CertificateRequest, and a Helm release its Secret. Look those up in the file.
     wanted = certificates_of(sample)
     certificates = owners.read_from_file(file, object_reader, wanted)
     wanted_releases = releases_of(each.location for each in sample)
