@@ -106,7 +106,7 @@ async def _check_new_calls(connection: ConnectionOptions, facts: DiagnosisFacts)
     )
     calls = [call for call in advised if call not in facts.obstacles]
     if facts.rescue_lock_is_held:
-        # Another client is rescuing etcd, and the plan already says to wait for it.
+        # Another client holds the lock that a rescue takes under NOSPACE. The plan already says to wait for it.
         calls = [call for call in calls if call.verb is not AdvisedCommand.RESCUE]
     verdicts = await asyncio.gather(*(_run_check(connection, facts, call) for call in calls))
 
@@ -150,9 +150,8 @@ async def _run_check(
     except (RunOver, EtcdmaintError) as error:
         may_wait_for_pods = call.verb is AdvisedCommand.RESCUE and error.reason in RESTART_REASONS
         if may_wait_for_pods and connection.pods and await connection.pods.restarting():
-            return (
-                _Verdict()
-            )  # The real rescue waits for Pods that restart, so they are no obstacle.
+            # The real rescue waits for Pods that restart, so they are no obstacle.
+            return _Verdict()
         return _Verdict(obstacle=_describe_refusal(str(error), _remedy(error.reason)))
     except click.ClickException as error:
         return _Verdict(obstacle=_describe_refusal(error.format_message()))
@@ -221,8 +220,8 @@ async def _check_defrag(
     dry_run = await Runner(deps, connect=connection.connect).run()
     if dry_run.ending is not RunOutcome.DONE:
         raise dry_run.as_error()
-    # A dry run goes on past each refusal, and lists them all. One that is also the reason of some member
-    # only skips that member. Any other would stop the whole run.
+    # A dry run that ends as DONE may still predict obstacles to the real run. One that is also the reason of
+    # some member is reported below, as a skip of that member. Any other would stop the whole run.
     member_rows = dry_run.state.rows
     member_reasons = {row.reason for row in member_rows}
     for reason, message in dry_run.state.obstacles.items():

@@ -1,8 +1,7 @@
 """Decides when `diagnose` reads the database file of this host's member, and finds that file.
 
-An etcd that is down or keeps exiting cannot be measured, but its file can. `connection.host_profile`
-is the *host profile*: what an installer such as kubeadm or k3s has configured on this host. It gives the file's
-path and the quota.
+An etcd that is down or keeps exiting cannot be measured, but its file can. The file's path and the quota come
+from the host profile: what an installer such as kubeadm or k3s has configured on this host.
 """
 
 from __future__ import annotations

@@ -2,7 +2,8 @@
 
 A brake stops a client that floods etcd: until the EtcdBrake object expires, an admission policy denies new
 objects of one resource. A brake with a misspelt name would deny nothing while the user relies on it, so
-`BrakeRequest.check` refuses it.
+`BrakeRequest.check` refuses a resource, namespace or ServiceAccount that does not exist. It cannot notice a
+misspelt field manager, or another kind of user.
 
 An etcd under NOSPACE cannot store the EtcdBrake. So `rescue`, which makes etcd accept writes again, sets it
 late, right after it has disarmed NOSPACE. `prepare_late_brake` checks beforehand that this will work.

@@ -77,7 +77,7 @@ class CrashLoop:
     async def outlast(
         self, rescue: Rescue, attempt: Callable[[], Awaitable[_T]], terminal: TerminalRun
     ) -> _T:
-        """Return the result of `attempt`, a method of `rescue`. Repeat it if restarts have made it fail.
+        """Return the result of `attempt`, which uses `rescue`. Repeat it if restarts have made it fail.
 
         An attempt can fail by raising, or by returning a failed outcome. When no retry is left or useful, that
         error or outcome is passed on. A single member that restarts needs no retry: the rescue waits for it.
