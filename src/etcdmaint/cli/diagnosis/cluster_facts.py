@@ -155,7 +155,6 @@ def _with_operator_reports(
 
 def _unknown_sizes(connection: ConnectionOptions, observation: ClusterStatus) -> tuple[str, ...]:
     """Return which of "volume" and "memory" are neither stated nor measured for some member's host."""
-
     target = connection.target
     if connection.object_name:
         # The operator does not measure this host.

@@ -40,7 +40,9 @@ async def survives_upgrade(
     """Return the condition SurvivesUpgrade, or None if there is nothing to report. Raises KubeError.
 
     The condition's status is True if an upgrade keeps compression as it is, False if it does not, and None
-    (Unknown) if kubeadm-config cannot be read.
+    (Unknown) if that cannot be found out. There is nothing to report without kubeadm, while the API servers
+    have yet to get their first file or to lose their last, and when nothing is compressed and no flag is known
+    to be left behind.
     """
     any_server_has_policy_file = bool(api_servers.loaded_policy_hashes)
     if policy.compresses != any_server_has_policy_file:
