@@ -463,7 +463,8 @@ class Examination:
             reading_seconds = self.watching_seconds if facts.quorum_read_succeeded else 0.0
             reads = group.create_task(time_reads(self.cluster, reading_seconds, read_interval))
             activity = await self._watch_writes(facts, member_id)
-        # The clock of `activity` runs on, so take the rates now. After a slow scrape, they would be too low.
+            # The wait for a slow read, scrape or status must not lower the rates.
+            activity.stop()
         facts = counts.with_writers(facts, activity)
         latest = await self._scrape(list(_metrics_by_member(earlier)))
         self.survey = replace(

@@ -105,6 +105,7 @@ class WriteActivity:
         """Bytes of new objects, less those of deleted ones, taken to be as large as others."""
         self.clock = clock
         self._since = clock.monotonic()
+        self._stopped_at = math.inf
         self.last = 0
         """The newest revision that was counted or skipped, or 0 until the first change is counted."""
         self._remembered_keys = 0
@@ -116,7 +117,15 @@ class WriteActivity:
     @property
     def seconds(self) -> float:
         """The seconds for which it has counted. `fade` shortens them as it does the counts."""
-        return self.clock.monotonic() - self._since
+        return self._counted_until - self._since
+
+    @property
+    def _counted_until(self) -> float:
+        return min(self.clock.monotonic(), self._stopped_at)
+
+    def stop(self) -> None:
+        """Note that the watch has ended, so that `seconds` and the rates keep their values."""
+        self._stopped_at = self._counted_until
 
     @property
     def share_seen(self) -> float:
@@ -194,7 +203,7 @@ class WriteActivity:
 
     def fade(self, kept_share: float) -> None:
         """Multiply all counts by `kept_share`, a share from 0 to 1, so that old writes count less and less."""
-        self._since = self.clock.monotonic() - kept_share * self.seconds
+        self._since = self._counted_until - kept_share * self.seconds
         self.seen_revisions *= kept_share
         self._written_revisions *= kept_share
         self.net_new_bytes *= kept_share

@@ -1,9 +1,10 @@
-"""Tests that the write rates of a diagnosis do not depend on how long the members take to give /metrics."""
+"""Tests that the write rates of a diagnosis do not depend on how long the members take to answer."""
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import pytest
 
@@ -17,7 +18,7 @@ from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import WriteActivity
 
 
-async def test_a_slow_scrape_does_not_lower_the_write_rate(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_slow_member_does_not_lower_the_write_rate(monkeypatch: pytest.MonkeyPatch) -> None:
     clock = Mock()
     clock.monotonic.return_value = 0.0
     object_reader = ObjectReader(Keyspace())
@@ -25,6 +26,11 @@ async def test_a_slow_scrape_does_not_lower_the_write_rate(monkeypatch: pytest.M
     async def scrape_for_four_seconds(*_: Any) -> Scrape:
         clock.monotonic.return_value += 4
         return Scrape(at=clock.monotonic())
+
+    async def read_for_three_more_seconds(*_: Any) -> dict[int, Any]:
+        await asyncio.sleep(0)
+        clock.monotonic.return_value += 3
+        return {}
 
     async def watch_100_writes_in_two_seconds(*_: Any) -> WriteActivity:
         activity = WriteActivity(clock, object_reader)
@@ -44,7 +50,7 @@ async def test_a_slow_scrape_does_not_lower_the_write_rate(monkeypatch: pytest.M
 
     monkeypatch.setattr(Examination, "_scrape", scrape_for_four_seconds)
     monkeypatch.setattr(Examination, "_watch_writes", watch_100_writes_in_two_seconds)
-    monkeypatch.setattr(examination, "time_reads", AsyncMock(return_value={}))
+    monkeypatch.setattr(examination, "time_reads", read_for_three_more_seconds)
     examining = Examination(
         cluster=Mock(),
         survey=Survey(cluster_id=1, observation=Mock()),
@@ -54,8 +60,11 @@ async def test_a_slow_scrape_does_not_lower_the_write_rate(monkeypatch: pytest.M
         watching_seconds=2,
     )
 
-    facts, _ = await examining._watch_between_scrapes(
+    facts, watch = await examining._watch_between_scrapes(
         DiagnosisFacts(members=()), member_id=1, answering_ids=[1], read_interval=1
     )
 
+    # The growth and the time left are estimated from the activity later on.
+    assert watch.activity.seconds == 2
+    assert watch.activity.writes_per_second == 50
     assert facts.writes_per_second == 50
