@@ -272,18 +272,18 @@ def raise_quota_step(
 ) -> AdviceStep:
     """Return the step that sets `larger_quota`, or that enlarges the volume if only that is too small.
 
-    Its text begins with `condition`, such as "To make room". So many bytes of `history` are to be kept.
+    Its text begins with `condition`, such as "To make room" or "If the writes must go on". So many bytes of
+    `history` are to be kept.
     """
     if _only_volume_is_too_small(facts, history) and (
         enlarge := volume.enlarge_volume_instead_of_quota(facts, condition, role)
     ):
         return enlarge
     if not (size := larger_quota(facts)):
-        # The quota is not known, so the person has to compare. For example: "If all of it is needed, and 1.7Gi
-        # is over 80% of the members' quota, double their --quota-backend-bytes".
-        live = "it" if facts.live_bytes is None else format_size(_live_bytes(facts))
+        # The quota is not known, so the person has to compare.
+        live = "the live data" if facts.live_bytes is None else format_size(_live_bytes(facts))
         return AdviceStep(
-            f"{condition}, and {live} is over 80% of the members' quota, double their "
+            f"{condition}, check whether {live} is over 80% of the members' quota. If so, double their "
             f"--quota-backend-bytes {_HOW_TO_RAISE}.",
             raises_quota=True,
             role=role,

@@ -7,6 +7,7 @@ import pytest
 
 from etcdmaint.api.brake import INSTALL_POLICY_COMMAND
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel, ObjectGroup, StepPurpose
+from etcdmaint.diagnosis.remedies.cures import raise_quota_step
 from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.storage.footprint import ByteRange
@@ -132,6 +133,19 @@ def test_the_writer_of_the_history_is_stopped_only_if_the_watch_saw_it(seen, is_
 
 def texts(diagnosis):
     return " ".join(step.text for finding in diagnosis.findings for step in finding.steps)
+
+
+@pytest.mark.parametrize("condition", ["To make room", "If the writes must go on"])
+@pytest.mark.parametrize(("live_bytes", "live"), [(5 * MIB, "5Mi"), (None, "the live data")])
+def test_the_step_for_an_unknown_quota_follows_a_purpose_or_a_condition(
+    condition, live_bytes, live
+):
+    unknown = replace(member(size=5, in_use=5), quota=None)
+    facts = DiagnosisFacts(members=(unknown,), live_bytes=live_bytes)
+    assert raise_quota_step(facts, condition, StepPurpose.CURE).text == (
+        f"{condition}, check whether {live} is over 80% of the members' quota. "
+        "If so, double their --quota-backend-bytes (docs/how-to/raise-the-quota.md)."
+    )
 
 
 @pytest.mark.parametrize("others", [(), (member("m1", 5, 5, quota=5),)], ids=["all", "one"])
