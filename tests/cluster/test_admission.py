@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from etcdmaint.api import names
-from etcdmaint.api.connection import EtcdConnection
-from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus
+from etcdmaint.api.custom_resources.connection import EtcdConnection
+from etcdmaint.api.custom_resources.defrag import EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import is_paused
 from tests.cluster.admitting import (
     CONDITION,

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.api import names
-from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag import EtcdDefrag, EtcdDefragStatus
 from etcdmaint.errors import InvalidInput
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import yaml
 
-from etcdmaint.api.brake import NEVER_BRAKED, Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import NEVER_BRAKED, Brake, BrakeScope
 from etcdmaint.handlers.protection.ended_brakes import count_ended
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi

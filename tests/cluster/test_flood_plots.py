@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from etcdmaint.api.brake import Brake
+from etcdmaint.api.custom_resources.brake import Brake
 from tests import floods
 from tests.cluster.flooding import PATHS, REPORTS, Scene, body_of, repeating
 from tests.cluster.operators import bind, until

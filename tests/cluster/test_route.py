@@ -9,7 +9,7 @@ import click
 import pytest
 import yaml
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.cli.diagnosis import identity as _identity
 from etcdmaint.cli.diagnosis import report as conclusions
 from etcdmaint.cli.diagnosis.advice_checks import with_obstacles

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.api import names
-from etcdmaint.api.compression import StorageCompressionConfiguration
+from etcdmaint.api.custom_resources.compression import StorageCompressionConfiguration
 from tests.cluster.admitting import CONDITION, Kind, check, path, refusal, send, write_status
 from tests.cluster.operators import until
 from tests.controlplane.apiserver import ControlPlane

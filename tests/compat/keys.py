@@ -18,7 +18,7 @@ from types import SimpleNamespace
 from pydantic import BaseModel
 
 import etcdmaint
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.cli.console import CommandResult
 from etcdmaint.cli.defrag.outcome import DefragResult
 from etcdmaint.compression.frame import Algorithm

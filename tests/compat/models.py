@@ -1,9 +1,12 @@
 """The models that read each recorded kind and its status."""
 
-from etcdmaint.api.compression import StorageCompressionConfiguration, StorageCompressionStatus
-from etcdmaint.api.connection import EtcdConnection, EtcdConnectionStatus
-from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus
-from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
+from etcdmaint.api.custom_resources.compression import (
+    StorageCompressionConfiguration,
+    StorageCompressionStatus,
+)
+from etcdmaint.api.custom_resources.connection import EtcdConnection, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.defrag import EtcdDefrag, EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 
 MODELS = {
     "EtcdConnection": (EtcdConnection, EtcdConnectionStatus),

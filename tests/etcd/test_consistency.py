@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.cli.defrag.run import compare_hashes_at
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import (
     GatewayRecord,

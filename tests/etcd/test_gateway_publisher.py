@@ -8,8 +8,8 @@ from typing import Any, cast
 
 import pytest
 
-from etcdmaint.api.compression import GatewaysStatus, StorageCompressionSpec
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import GatewaysStatus, StorageCompressionSpec
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, decode, encode
 from etcdmaint.compression.gateway_policy import (
     GatewayPolicy,

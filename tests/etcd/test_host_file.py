@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.measuring.file_examination import facts_of_file, facts_of_member
+from etcdmaint.diagnosis.measuring.snapshot_file import facts_of_file, facts_of_member
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.known_places import read_host_profile
 from etcdmaint.quantities import format_size
@@ -202,7 +202,7 @@ class Meddler:
 
     def __init__(self, monkeypatch, act, times):
         self.act, self.times, self.readings = act, times, 0
-        monkeypatch.setattr("etcdmaint.diagnosis.measuring.file_examination.facts_of_file", self)
+        monkeypatch.setattr("etcdmaint.diagnosis.measuring.snapshot_file.facts_of_file", self)
 
     def __call__(self, *arguments, **options):
         self.readings += 1

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 import pytest
 import yaml
 
-from etcdmaint.api.connection import EtcdConnectionSpec
+from etcdmaint.api.custom_resources.connection import EtcdConnectionSpec
 from etcdmaint.api.schema import parse
 
 from . import installations

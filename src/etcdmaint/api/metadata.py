@@ -14,7 +14,7 @@ from etcdmaint.api.names import (
     PAUSED_ANNOTATION,
     WAIT_FOR_WRITES_ANNOTATION,
 )
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.api.schema import ONLY_DICTS, Model, StatusModel, parse
 
 

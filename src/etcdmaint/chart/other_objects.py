@@ -9,11 +9,11 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Sequence
 
-from etcdmaint.api.compression import COMPRESSIONS
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.chart.change import ObjectChange
 from etcdmaint.chart.report import JobLog, enabled_action_fields, kind_and_name, makes_real_runs
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound

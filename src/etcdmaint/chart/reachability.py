@@ -10,9 +10,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.connection import ConnectionCondition, EtcdConnectionStatus
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.chart.model import ChartRevision, ChartValues, ConnectMode
 from etcdmaint.chart.report import JobLog, kind_and_name
 from etcdmaint.chart.revision import is_release_at_job_revision

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from typing import Protocol
 
 from etcdmaint.api.metadata import is_dry_run, is_paused
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.chart.change import (
     ACTION_FIELDS,
     POLICY_STOP_FIELDS,

@@ -9,7 +9,7 @@ with the other two before it writes.
 from __future__ import annotations
 
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.chart.model import ChartRevision, ChartValues, ConnectMode
 from etcdmaint.chart.report import JobLog
 from etcdmaint.errors import ClusterNotReady

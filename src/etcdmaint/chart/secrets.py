@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.chart.fields import field_managers, flatten
 from etcdmaint.chart.model import CHART_MANAGER, ChartRevision
 from etcdmaint.chart.report import JobLog, kind_and_name

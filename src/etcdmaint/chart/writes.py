@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import TypeVar
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.chart.change import ManagedObject, ObjectChange
 from etcdmaint.chart.fields import (
     field_managers,

@@ -34,7 +34,7 @@ from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.task_group import TaskGroup
 
 if TYPE_CHECKING:
-    from etcdmaint.api.connection import ForecastStatus
+    from etcdmaint.api.custom_resources.connection import ForecastStatus
 
 T = TypeVar("T")
 REFUSALS = (PermissionDenied, AuthenticationRequired)

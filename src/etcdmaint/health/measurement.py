@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import Absence, CompactionStatus, ConnectionMember
-from etcdmaint.api.protection import FloodSource
+from etcdmaint.api.custom_resources.connection import Absence, CompactionStatus, ConnectionMember
+from etcdmaint.api.custom_resources.protection import FloodSource
 from etcdmaint.api.vocabulary import MemberRole
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.host import Host

@@ -28,7 +28,7 @@ from etcdmaint.api.containers import (
     parse_flags,
     program_flags,
 )
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.health.control_plane.controllers import renew_deadline_of
 from etcdmaint.host.profiles import InstallerLayout
 from etcdmaint.host.root import HostRoot, exists

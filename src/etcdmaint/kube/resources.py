@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdmaint.api.names import COZYSTACK_GROUP, COZYSTACK_VERSION, Resource
-from etcdmaint.api.objects import ClusterKey
+from etcdmaint.api.raw_objects import ClusterKey
 from etcdmaint.api.vocabulary import ClusterKind
 
 ETCD_CLUSTERS = Resource(

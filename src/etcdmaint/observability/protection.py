@@ -16,9 +16,9 @@ from collections.abc import Iterable, Mapping
 from datetime import datetime
 
 from etcdmaint.api import stored_text
-from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.protection import Incident, IncidentCause
+from etcdmaint.api.custom_resources.brake import BrakeScope
+from etcdmaint.api.custom_resources.protection import Incident, IncidentCause
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, format_id

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 
 from etcdmaint.api import stored_text
-from etcdmaint.api.protection import Incident, IncidentType
+from etcdmaint.api.custom_resources.protection import Incident, IncidentType
 from etcdmaint.quantities import format_duration, rough_duration
 
 MAX_INCIDENTS = 5

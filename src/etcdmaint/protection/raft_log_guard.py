@@ -20,7 +20,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.protection import IncidentCause
+from etcdmaint.api.custom_resources.protection import IncidentCause
 from etcdmaint.clock import Clock
 from etcdmaint.defrag.hold import count_full_files, has_defragmented_a_member
 from etcdmaint.defrag.locking.tickets import Tickets, read_tickets, record_hold

@@ -5,10 +5,13 @@ A policy that no object controls is kept by the operator, and `gateway disable` 
 
 from __future__ import annotations
 
-from etcdmaint.api.compression import CompressionCondition, StorageCompressionStatus
 from etcdmaint.api.conditions import find_condition
+from etcdmaint.api.custom_resources.compression import (
+    CompressionCondition,
+    StorageCompressionStatus,
+)
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.kube.client import Json
 
 

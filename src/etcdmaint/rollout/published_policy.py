@@ -11,12 +11,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import (
     ApiServerStatus,
     StorageCompressionConfiguration,
     StorageCompressionSpec,
 )
-from etcdmaint.api.conditions import Condition
 from etcdmaint.api.names import POLICY_HASH_ANNOTATION
 from etcdmaint.compression.policy import (
     ANY_RELEASE,

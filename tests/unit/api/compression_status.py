@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.custom_resources.compression import (
     ApiServerStatus,
     AuditStatus,
     EncryptionCount,

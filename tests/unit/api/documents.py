@@ -5,8 +5,17 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import Any
 
-from etcdmaint.api.connection import CompactionStatus, ConnectionMember, EtcdConnectionStatus
-from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragSpec, EtcdDefragStatus, StatusRow
+from etcdmaint.api.custom_resources.connection import (
+    CompactionStatus,
+    ConnectionMember,
+    EtcdConnectionStatus,
+)
+from etcdmaint.api.custom_resources.defrag import (
+    EtcdDefrag,
+    EtcdDefragSpec,
+    EtcdDefragStatus,
+    StatusRow,
+)
 from etcdmaint.api.vocabulary import MemberOutcome, MemberRole, RunPhase
 from tests.unit.api.cases import ABSENT
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from hypothesis import example, given, settings
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.custom_resources.compression import (
     StorageCompressionConfiguration,
     StorageCompressionStatus,
 )

@@ -10,10 +10,18 @@ import pytest
 import yaml
 from pydantic import BaseModel
 
-from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionSpec, StorageCompressionStatus
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionSpec, EtcdConnectionStatus
-from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragSpec, EtcdDefragStatus
-from etcdmaint.api.defrag_policy import (
+from etcdmaint.api.custom_resources.compression import (
+    COMPRESSIONS,
+    StorageCompressionSpec,
+    StorageCompressionStatus,
+)
+from etcdmaint.api.custom_resources.connection import (
+    ETCD_CONNECTIONS,
+    EtcdConnectionSpec,
+    EtcdConnectionStatus,
+)
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS, EtcdDefragSpec, EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import (
     DEFRAG_POLICIES,
     EtcdDefragPolicySpec,
     EtcdDefragPolicyStatus,

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.api.connection import EtcdConnection, EtcdConnectionStatus
-from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus
+from etcdmaint.api.custom_resources.connection import EtcdConnection, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.defrag import EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import is_dry_run, is_paused
 from etcdmaint.errors import InvalidInput
 from tests.unit.api.cases import CONNECTION_CASES, DEFRAG_CASES

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.connection import EtcdConnection
-from etcdmaint.api.defrag import EtcdDefrag
-from etcdmaint.api.defrag_policy import EtcdDefragPolicy
+from etcdmaint.api.custom_resources.connection import EtcdConnection
+from etcdmaint.api.custom_resources.defrag import EtcdDefrag
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicy
 from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint

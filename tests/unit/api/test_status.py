@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.connection import EtcdConnectionStatus
-from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus, StatusRow
+from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
+from etcdmaint.api.custom_resources.defrag import EtcdDefrag, EtcdDefragStatus, StatusRow
 from etcdmaint.api.fields import format_time, parse_time
 from etcdmaint.api.metadata import is_dry_run, is_paused
 from etcdmaint.api.vocabulary import MemberOutcome, RunPhase

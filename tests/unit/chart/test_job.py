@@ -4,8 +4,8 @@ from contextlib import nullcontext
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.chart.fields import field_managers, nest
 from etcdmaint.chart.model import LastAppliedRecord
 from etcdmaint.chart.writes import KINDS

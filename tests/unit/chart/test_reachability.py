@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.chart.model import ChartValues
 from etcdmaint.chart.reachability import wait_for_operator
 from etcdmaint.errors import ClusterNotReady, MemberUnreachable

@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.chart.model import CHART_MANAGER, ChartRevision
 from etcdmaint.chart.secrets import MADE_BY, delete_secrets, mark_secret
 from etcdmaint.kube.client import Forbidden, Rejected

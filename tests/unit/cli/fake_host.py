@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.compression.policy import file_hash
 from etcdmaint.host.api_server_manifest import FILE_FLAG, dump
 from etcdmaint.host.compression_install import compression_file_path

@@ -2,8 +2,8 @@
 
 from contextlib import nullcontext
 
-from etcdmaint.api.compression import COMPRESSIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.cli.compression import plan
 from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.compression.frame import decode, encode

@@ -4,8 +4,8 @@ import copy
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
 from etcdmaint.chart.model import CHART_MANAGER
 from etcdmaint.chart.secrets import MADE_BY

@@ -1,6 +1,6 @@
 """A policy that selects ConfigMaps and Pods, as a spec and as gateways get it."""
 
-from etcdmaint.api.compression import StorageCompressionSpec
+from etcdmaint.api.custom_resources.compression import StorageCompressionSpec
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.rollout.published_policy import render_policy
 

@@ -6,7 +6,7 @@ import random
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
-from etcdmaint.api.connection import SizeSample
+from etcdmaint.api.custom_resources.connection import SizeSample
 from etcdmaint.health.room.size_trend import with_sample
 
 START = datetime(2026, 3, 1, tzinfo=UTC)

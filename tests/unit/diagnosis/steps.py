@@ -208,7 +208,7 @@ STEPS = {
         Followed("test_a_file_beyond_its_quota_without_an_alarm_gets_a_rescue_that_works")
     ],
     "reclaim.compact_once_step": [AGAIN, HISTORY],
-    "snapshots.steps_to_end_snapshot": [backup("stop the backup"), AGAIN],
+    "slow_backup.steps_to_end_snapshot": [backup("stop the backup"), AGAIN],
     "members.steps_before_restart": ["It says why the step before it comes first."],
     "causes._READ_SNAPSHOT": [
         Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them")

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compression.frame import encode

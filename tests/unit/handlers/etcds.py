@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.compaction.compactor import Compactors
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import EtcdmaintError

@@ -9,9 +9,9 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionMember
-from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, ConnectionMember
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import MemberRole
 from etcdmaint.defrag.run_queue import RunQueue
 from etcdmaint.errors import ClusterNotReady

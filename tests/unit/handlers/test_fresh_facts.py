@@ -6,8 +6,8 @@ from contextlib import asynccontextmanager
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from tests.unit.handlers.etcds import working
 from tests.unit.handlers.policies import CLUSTER, World, full
 

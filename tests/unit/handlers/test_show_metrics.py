@@ -11,8 +11,8 @@ import pytest
 from prometheus_client import REGISTRY, generate_latest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.api.defrag import EtcdDefragStatus
+from etcdmaint.api.custom_resources.connection import ConnectionMember
+from etcdmaint.api.custom_resources.defrag import EtcdDefragStatus
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject

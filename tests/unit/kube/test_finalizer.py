@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
 from etcdmaint.kube.finalizer import set_finalizer
 from etcdmaint.kube.resources import ObjectRef

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from datetime import timedelta
 from unittest.mock import AsyncMock, Mock, patch
 
-from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.protection import Incident, IncidentType
 from etcdmaint.api.names import PAUSED_ANNOTATION
-from etcdmaint.api.protection import Incident, IncidentType
 from etcdmaint.compression.gateway_policy import GatewayRecord
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable, NamespaceNotAllowed

@@ -15,7 +15,7 @@ from prometheus_client import REGISTRY
 
 from etcdmaint import operator
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ConnectionMember
+from etcdmaint.api.custom_resources.connection import ConnectionMember
 from etcdmaint.cli.protection.protecting import KIND
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.rule import MemberSizes

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.protection import Incident, IncidentCause
+from etcdmaint.api.custom_resources.protection import Incident, IncidentCause
 from etcdmaint.clock import SystemClock
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_protection

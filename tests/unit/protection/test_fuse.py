@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.api.protection import IncidentCause
+from etcdmaint.api.custom_resources.protection import IncidentCause
 from etcdmaint.cli.protection import log_warning as _log_warning
 from etcdmaint.cli.protection.log_warning import log_warning
 from etcdmaint.compaction.election import COMPACT_REV_KEY

@@ -6,7 +6,11 @@ from itertools import permutations
 
 import pytest
 
-from etcdmaint.api.protection import Incident, IncidentCause, parse_protection_annotation
+from etcdmaint.api.custom_resources.protection import (
+    Incident,
+    IncidentCause,
+    parse_protection_annotation,
+)
 from etcdmaint.errors import InvalidInput
 from etcdmaint.protection.incidents import describe_incident, with_incident
 

@@ -12,8 +12,8 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.api.compression import COMPRESSIONS, ApiServerStatus
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS, ApiServerStatus
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.policy import Policy, parse_with_problems
 from etcdmaint.kube.resources import ObjectRef

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Self
 
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.kube.client import Json, KubeApi, NotFound, read_checking_uid
 from etcdmaint.kube.resources import ObjectRef
 

@@ -11,8 +11,8 @@ from datetime import datetime
 from typing import Any
 
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
-from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, ConnectionCondition
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound, read_checking_uid
 from etcdmaint.kube.resources import PODS, ObjectRef
 

@@ -35,7 +35,7 @@ from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.errors import InvalidInput, KubeError
 
 if TYPE_CHECKING:
-    from etcdmaint.api.brake import Brake, BrakeScope
+    from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
     from etcdmaint.cli.protection.braking import BrakeRequest
     from etcdmaint.kube.client import KubeApi
     from etcdmaint.protection.brakes.objects import BrakePolicy

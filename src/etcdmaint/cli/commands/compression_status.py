@@ -22,8 +22,12 @@ from etcdmaint.cli.source.allowed import ETCD_OF_KUBECONFIG
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 
 if TYPE_CHECKING:
-    from etcdmaint.api.compression import ApiServerRow, MigrationStatus, StorageCompressionStatus
     from etcdmaint.api.conditions import Condition
+    from etcdmaint.api.custom_resources.compression import (
+        ApiServerRow,
+        MigrationStatus,
+        StorageCompressionStatus,
+    )
     from etcdmaint.kube.client import Json
     from etcdmaint.rollout.servers.fleet import ApiServerSet
 
@@ -101,7 +105,7 @@ def status(connection: ConnectionOptions, style: str) -> int:
 
 async def _read(connection: ConnectionOptions) -> CompressionResult:
     """Ask the API servers, read the status that the operator has reported, and build the result."""
-    from etcdmaint.api.compression import StorageCompressionStatus
+    from etcdmaint.api.custom_resources.compression import StorageCompressionStatus
     from etcdmaint.api.metadata import generation_of
     from etcdmaint.cli.compression.plan import render_policy_file
     from etcdmaint.compression.policy_selectors import format_selector

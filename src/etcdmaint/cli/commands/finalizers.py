@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 import click
 
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
 from etcdmaint.chart.secrets import delete_secrets
 from etcdmaint.chart.uninstall.hook import UninstallHook

@@ -41,7 +41,7 @@ from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.quantities import format_count, format_duration, format_list, format_size
 
 if TYPE_CHECKING:
-    from etcdmaint.api.compression import StorageCompressionStatus
+    from etcdmaint.api.custom_resources.compression import StorageCompressionStatus
     from etcdmaint.compression.encryption.chain import EncryptionChain
 
 

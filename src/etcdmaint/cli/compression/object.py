@@ -54,7 +54,7 @@ class CompressionObject:
 
         Objects whose clusterRef has the kind EtcdConnection come before those that have the default kind.
         """
-        from etcdmaint.api.compression import COMPRESSIONS
+        from etcdmaint.api.custom_resources.compression import COMPRESSIONS
         from etcdmaint.kube.client import NotFound
 
         try:
@@ -76,7 +76,7 @@ class CompressionObject:
         The CRD defaults the kind to EtcdCluster. If the API server does not serve that kind, the operator takes
         the name for that of an EtcdConnection, so we use its resolver to do the same.
         """
-        from etcdmaint.api.objects import nested_mapping
+        from etcdmaint.api.raw_objects import nested_mapping
         from etcdmaint.kube.targets.resolver import ClusterResolver
 
         resolver = ClusterResolver(self._api)
@@ -111,7 +111,7 @@ class CompressionObject:
 
     async def _find_in_any_namespace(self, is_wanted: Callable[[Json], bool]) -> Json | None:
         """Return the first wanted object of any namespace, or None."""
-        from etcdmaint.api.compression import COMPRESSIONS
+        from etcdmaint.api.custom_resources.compression import COMPRESSIONS
         from etcdmaint.kube.client import NotFound
 
         try:
@@ -152,7 +152,7 @@ class CompressionObject:
 
     async def _change(self, change: Callable[[Json], None]) -> Json:
         """Apply `change` to the spec, and write the object. Create it if needed, and retry on conflicts."""
-        from etcdmaint.api.compression import COMPRESSIONS
+        from etcdmaint.api.custom_resources.compression import COMPRESSIONS
         from etcdmaint.kube.client import Conflict
 
         while True:
@@ -182,7 +182,11 @@ class CompressionObject:
         Return whether it is complete, and its name and phase as text. Each reason for a wait is printed once.
         """
         from etcdmaint.api.conditions import find_condition
-        from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
+        from etcdmaint.api.custom_resources.defrag import (
+            ETCD_DEFRAGS,
+            DefragCondition,
+            EtcdDefragStatus,
+        )
         from etcdmaint.api.vocabulary import RunPhase
         from etcdmaint.defrag.record import NOT_WAITING_REASONS
         from etcdmaint.rollout.migration.by_api import defrag_manifest
@@ -226,8 +230,11 @@ class CompressionObject:
 
 def _is_in_effect(obj: Json) -> bool:
     """Whether the operator applies this object to the gateways or the API servers of this cluster."""
-    from etcdmaint.api.compression import CompressionCondition, StorageCompressionStatus
     from etcdmaint.api.conditions import find_condition
+    from etcdmaint.api.custom_resources.compression import (
+        CompressionCondition,
+        StorageCompressionStatus,
+    )
     from etcdmaint.rollout.gateway_control import controls_gateways
 
     conditions = StorageCompressionStatus.from_object(obj).conditions
@@ -241,7 +248,7 @@ def _is_in_effect(obj: Json) -> bool:
 
 def describe_other(obj: Json) -> str:
     """Name the object that this cluster follows, and say how a command reaches it."""
-    from etcdmaint.api.objects import nested_mapping
+    from etcdmaint.api.raw_objects import nested_mapping
 
     namespace = obj["metadata"]["namespace"]
     text = f"this cluster follows the StorageCompressionConfiguration {namespace}/{obj['metadata']['name']}"

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.custom_resources.compression import (
     MigrationStatus,
     StorageCompressionSpec,
     StorageCompressionStatus,

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import click
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import one_line

@@ -9,11 +9,11 @@ from collections.abc import Iterator, Sequence
 
 import click
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.containers import command_line_of, containers_of
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.chart.fields import field_managers
 from etcdmaint.chart.writes import read_live_object
 from etcdmaint.cli import console

@@ -36,7 +36,7 @@ from etcdmaint.errors import KubeError
 from etcdmaint.protection.unknown_sizes import unknown_sizes
 
 if TYPE_CHECKING:
-    from etcdmaint.api.connection import EtcdConnectionStatus
+    from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
     from etcdmaint.diagnosis.facts import DiagnosisFacts
     from etcdmaint.health.observation import ClusterStatus
     from etcdmaint.kube.client import Json
@@ -167,7 +167,7 @@ async def _read_status(connection: ConnectionOptions) -> EtcdConnectionStatus | 
     """Read the status of the EtcdConnection. Return None without one, or if it cannot be read."""
     if (ref := connection.object_name) is None:
         return None
-    from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
+    from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 
     with suppress(KubeError, TimeoutError):
         async with asyncio.timeout(connection.command_timeout), connection.kubernetes.api() as api:
@@ -181,8 +181,8 @@ async def _read_automation(connection: ConnectionOptions) -> _Automation:
     """Read whether the EtcdConnection has early compaction on, and which EtcdDefragPolicies target it."""
     if (ref := connection.object_name) is None:
         return _Automation(has_early_compaction=None, defrag_policies=[])
-    from etcdmaint.api.connection import ETCD_CONNECTIONS
-    from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+    from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+    from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
     from etcdmaint.kube.targets.resolver import ClusterResolver
 
     policies: list[Json] = []

@@ -18,7 +18,7 @@ from etcdmaint.health.room.quota import NEARLY_FULL_SHARE, is_well_below_quota
 from etcdmaint.quantities import format_part_of_whole
 
 if TYPE_CHECKING:
-    from etcdmaint.api.connection import ForecastStatus
+    from etcdmaint.api.custom_resources.connection import ForecastStatus
 
 
 _COLUMNS = (
@@ -135,7 +135,11 @@ async def read_forecast(connection: ConnectionOptions) -> ForecastStatus | None:
     """Read the operator's forecast from the EtcdConnection; None if the command line names none."""
     if (ref := connection.object_name) is None:
         return None
-    from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus, ForecastStatus
+    from etcdmaint.api.custom_resources.connection import (
+        ETCD_CONNECTIONS,
+        EtcdConnectionStatus,
+        ForecastStatus,
+    )
     from etcdmaint.errors import KubeError
 
     forecast = ForecastStatus()

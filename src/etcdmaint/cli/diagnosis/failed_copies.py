@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragStatus
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS, EtcdDefragStatus
 from etcdmaint.api.vocabulary import MemberOutcome
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import KubeError, NoDiskSpace

@@ -15,7 +15,7 @@ from pathlib import Path
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import ScanOptions
 from etcdmaint.diagnosis.facts import DiagnosisFacts
-from etcdmaint.diagnosis.measuring.file_examination import facts_of_member
+from etcdmaint.diagnosis.measuring.snapshot_file import facts_of_member
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import endpoint_faults

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
-from etcdmaint.api.brake import INSTALL_POLICY_COMMAND, Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import INSTALL_POLICY_COMMAND, Brake, BrakeScope
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.console import print_note
 from etcdmaint.clock import SystemClock

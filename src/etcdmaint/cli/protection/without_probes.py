@@ -20,7 +20,7 @@ from contextlib import suppress
 
 import click
 
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.statefulset import EtcdInPods

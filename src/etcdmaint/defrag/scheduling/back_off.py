@@ -13,11 +13,11 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import Final
 
-from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.api.defrag import EtcdDefragStatus
-from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, LastRun
+from etcdmaint.api.custom_resources.connection import ConnectionMember
+from etcdmaint.api.custom_resources.defrag import EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicyStatus, LastRun
 from etcdmaint.api.metadata import allowed_unsafe_version
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.defrag.scheduling.policy_record import NOTHING_TO_DO, PolicyInputs
 from etcdmaint.defrag.scheduling.withheld import NoRunReason, backing_off, found_nothing
 from etcdmaint.errors import UnsafeEtcdVersion

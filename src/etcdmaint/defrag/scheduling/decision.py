@@ -23,7 +23,7 @@ from itertools import islice
 from typing import Final
 
 from etcdmaint.api.conditions import Condition, find_condition
-from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import (
     ClusterKind,
     ConcurrencyPolicy,

@@ -13,7 +13,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdmaint.api.conditions import Condition, find_condition
-from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult, RunCause
 from etcdmaint.defrag.scheduling import withheld
 from etcdmaint.defrag.scheduling.back_off import back_off, end_of_back_off

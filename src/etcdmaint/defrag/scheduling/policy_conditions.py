@@ -14,8 +14,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from etcdmaint.api.conditions import Condition, find_condition
-from etcdmaint.api.defrag import EtcdDefragStatus
-from etcdmaint.api.defrag_policy import (
+from etcdmaint.api.custom_resources.defrag import EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import (
     EtcdDefragPolicyStatus,
     LastRun,
 )

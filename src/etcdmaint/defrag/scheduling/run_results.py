@@ -19,8 +19,8 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.defrag import EtcdDefragStatus
-from etcdmaint.api.defrag_policy import (
+from etcdmaint.api.custom_resources.defrag import EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import (
     ActiveRun,
     DefragmentedMember,
     EtcdDefragPolicyStatus,

@@ -15,9 +15,9 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta
 from typing import Final
 
-from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.api.defrag import EtcdDefragStatus
-from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, SkippedLeader
+from etcdmaint.api.custom_resources.connection import ConnectionMember
+from etcdmaint.api.custom_resources.defrag import EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicyStatus, SkippedLeader
 from etcdmaint.api.vocabulary import MemberRole
 from etcdmaint.defrag.checks.quota import EXPIRING_KEYS
 

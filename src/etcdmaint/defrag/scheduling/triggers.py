@@ -19,8 +19,8 @@ from dataclasses import replace
 from datetime import timedelta
 from fractions import Fraction
 
-from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus, WhenSpec
+from etcdmaint.api.custom_resources.connection import ConnectionMember
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicyStatus, WhenSpec
 from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause, RunPhase
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, DefragRule, MemberSizes, evaluate
 from etcdmaint.defrag.scheduling import withheld

@@ -12,8 +12,8 @@ from datetime import UTC, datetime
 from typing import Final
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus
-from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
+from etcdmaint.api.custom_resources.defrag import DefragCondition, EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.vocabulary import RunCause

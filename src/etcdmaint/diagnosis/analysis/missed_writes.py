@@ -11,7 +11,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, replace
 
-from etcdmaint.diagnosis.analysis.snapshots import members_with_snapshot
+from etcdmaint.diagnosis.analysis.slow_backup import members_with_snapshot
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.model.growth import NOISE_BYTES
 from etcdmaint.diagnosis.model.pace import file_bytes_of

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
-from etcdmaint.diagnosis.analysis import snapshots, volume
+from etcdmaint.diagnosis.analysis import slow_backup, volume
 from etcdmaint.diagnosis.analysis.quotas import (
     TARGET_USAGE,
     all_fit_shared_quota,
@@ -74,7 +74,7 @@ def split_file_into_parts(facts: DiagnosisFacts, member: MemberReport) -> dict[s
     )
     unexplained = parts.pop(UNEXPLAINED)
     possible = {name: size - certain[name] for name, size in facts.non_key_bytes.items()}
-    if leaner := snapshots.leanest_member(facts, member):
+    if leaner := slow_backup.leanest_member(facts, member):
         possible[SURPLUS] = in_use - (leaner.db_size_in_use or 0)
     uncertain_parts = divide(unexplained, possible)
     parts[FREE] = member.reclaimable or 0

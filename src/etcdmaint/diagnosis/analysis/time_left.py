@@ -20,7 +20,7 @@ from etcdmaint.diagnosis.model.pace import (
 from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
 
 if TYPE_CHECKING:
-    from etcdmaint.api.connection import ForecastStatus
+    from etcdmaint.api.custom_resources.connection import ForecastStatus
 
 BASIS_OPERATOR_FORECAST = "as the operator has measured for hours"
 SOON_SECONDS = 72 * 3600.0

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdmaint.defrag.rule import DefragRule
-from etcdmaint.diagnosis.analysis.snapshots import steps_to_end_snapshot
+from etcdmaint.diagnosis.analysis.slow_backup import steps_to_end_snapshot
 from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, Finding, FindingLevel, StepPurpose
 from etcdmaint.diagnosis.findings.fragmentation import (
     defrag_duration,

@@ -31,7 +31,7 @@ from etcdmaint.diagnosis.analysis.missed_writes import (
     what_was_missed,
     without_minor_writers,
 )
-from etcdmaint.diagnosis.analysis.snapshots import members_with_snapshot
+from etcdmaint.diagnosis.analysis.slow_backup import members_with_snapshot
 from etcdmaint.diagnosis.analysis.time_left import time_left
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.findings.fragmentation import is_due_for_defrag

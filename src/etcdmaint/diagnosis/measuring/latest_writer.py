@@ -11,7 +11,7 @@ import asyncio
 import re
 from contextlib import aclosing, suppress
 
-from etcdmaint.api.protection import IncidentCause
+from etcdmaint.api.custom_resources.protection import IncidentCause
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compression.resources import Keyspace

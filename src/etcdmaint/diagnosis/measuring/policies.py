@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.defrag_policy import EtcdDefragPolicyStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicyStatus
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.vocabulary import PolicyCondition
 from etcdmaint.health.compacted import NOT_COMPACTING_MESSAGE, UNCOMPACTED_MESSAGE

@@ -13,8 +13,13 @@ from dataclasses import replace
 from datetime import datetime
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
-from etcdmaint.api.protection import BrakeState, FloodSource, Incident, IncidentType
+from etcdmaint.api.custom_resources.connection import ConnectionCondition, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.protection import (
+    BrakeState,
+    FloodSource,
+    Incident,
+    IncidentType,
+)
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.model.pace import HOUR
 from etcdmaint.health.compacted import with_compaction_stalled

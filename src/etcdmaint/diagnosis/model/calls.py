@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from fractions import Fraction
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.diagnosis.model.effects import StepEffect
 from etcdmaint.health.room.quota import NEARLY_FULL_SHARE

@@ -17,7 +17,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from etcdmaint.diagnosis.analysis import snapshots
+from etcdmaint.diagnosis.analysis import slow_backup
 from etcdmaint.diagnosis.analysis.groups import (
     disposable_bytes,
     disposable_kind_of,
@@ -305,10 +305,10 @@ def _describe_surplus(space: SpaceAnalysis) -> str:
     """Say why the member has surplus pages: more in use than another needs for the same data."""
     facts = space.facts
     member = space.member
-    leaner = snapshots.leanest_member(facts, member) or member
+    leaner = slow_backup.leanest_member(facts, member) or member
     lacks = f"{member.name} lacks a defragmentation"
     why = {
-        True: snapshots.describe_snapshot(facts, member),
+        True: slow_backup.describe_snapshot(facts, member),
         False: lacks,
         None: f"{lacks}, unless a snapshot is being read from it. Check that no backup runs",
     }[facts.growth_of(member).is_sending_snapshot]

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from fractions import Fraction
 
-from etcdmaint.diagnosis.analysis import snapshots, volume
+from etcdmaint.diagnosis.analysis import slow_backup, volume
 from etcdmaint.diagnosis.analysis.quotas import comparable_quota
 from etcdmaint.diagnosis.analysis.space_analysis import SpaceAnalysis
 from etcdmaint.diagnosis.analysis.time_left import USUAL_HISTORY_SECONDS
@@ -116,7 +116,7 @@ def _needs_rescue(space: SpaceAnalysis) -> bool:
     return (
         space.member.usage >= 1
         and _has_enough_voters(facts)
-        and not snapshots.members_with_snapshot(facts)
+        and not slow_backup.members_with_snapshot(facts)
     )
 
 
@@ -265,7 +265,7 @@ def compact_once_step(
 
     While a snapshot is read, the step is to wait: a compaction would take room and free none.
     """
-    if snapshots.members_with_snapshot(facts):
+    if slow_backup.members_with_snapshot(facts):
         return AdviceStep(
             "A compaction frees no page while a snapshot is read. Run `diagnose` again after that.",
             role=role,

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from fractions import Fraction
 
-from etcdmaint.diagnosis.analysis import snapshots, volume
+from etcdmaint.diagnosis.analysis import slow_backup, volume
 from etcdmaint.diagnosis.analysis.quotas import comparable_quota
 from etcdmaint.diagnosis.analysis.space_analysis import SURPLUS, SpaceAnalysis
 from etcdmaint.diagnosis.analysis.time_left import BASIS_OPERATOR_FORECAST
@@ -46,7 +46,7 @@ def space_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
         return
     space = SpaceAnalysis(facts, member)
     snapshot_finding = _snapshot_finding(space)
-    yield from snapshots.snapshot_findings(facts, excluded=member if snapshot_finding else None)
+    yield from slow_backup.snapshot_findings(facts, excluded=member if snapshot_finding else None)
     has_lasting_room = (
         not space.is_nearly_full and space.seconds_left == math.inf and not facts.alarms
     )
@@ -112,10 +112,10 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
     is_full_by_pinned_pages = (
         in_use > nearly_full_bytes and in_use - pinned_bytes <= nearly_full_bytes
     )
-    if member not in snapshots.members_with_snapshot(facts) or not is_full_by_pinned_pages:
+    if member not in slow_backup.members_with_snapshot(facts) or not is_full_by_pinned_pages:
         return None
-    steps = snapshots.steps_to_end_snapshot(facts, member)
-    cause = f"{'' if surplus else 'probably that '}{snapshots.describe_snapshot(facts, member)}."
+    steps = slow_backup.steps_to_end_snapshot(facts, member)
+    cause = f"{'' if surplus else 'probably that '}{slow_backup.describe_snapshot(facts, member)}."
     if space.nospace_armed:
         stop = space_steps.stop_before_rescue(
             facts, facts.most_history_groups if facts.protection_is_on_hold else ()
@@ -131,7 +131,7 @@ def _snapshot_finding(space: SpaceAnalysis) -> Finding | None:
     ):
         steps += tuple(space_steps.stop_and_brake_steps(facts, StepPurpose.CURE))
     summary = (
-        f"etcd is nearly full. {_describe_sizes(space)}{snapshots.describe_growth(facts, member)}"
+        f"etcd is nearly full. {_describe_sizes(space)}{slow_backup.describe_growth(facts, member)}"
     )
     return Finding(FindingLevel.AT_RISK, summary, cause, steps=steps)
 
@@ -176,7 +176,7 @@ def _describe_near_limit(space: SpaceAnalysis) -> str:
     if volume.nearly_full_volumes(facts):
         return f"a volume is nearly full. {figures}"
     if facts.growth_rates and space.seconds_left == math.inf:
-        may_grow = snapshots.members_with_snapshot(facts) or facts.only_operator_sees_flood
+        may_grow = slow_backup.members_with_snapshot(facts) or facts.only_operator_sees_flood
         calm = "" if may_grow else " The present writes do not fill it."
         figures += facts.describe_file_growth() or calm
     return f"etcd is nearly full. {figures}" if space.is_nearly_full else ""

@@ -13,7 +13,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from etcdmaint.api.brake import BRAKE_POLICY_NAME, INSTALL_POLICY_COMMAND, BrakeScope
+from etcdmaint.api.custom_resources.brake import (
+    BRAKE_POLICY_NAME,
+    INSTALL_POLICY_COMMAND,
+    BrakeScope,
+)
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.analysis.space_analysis import reported_flood
 from etcdmaint.diagnosis.facts import AdviceStep, DiagnosisFacts, ObjectGroup, StepPurpose

@@ -13,8 +13,11 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from etcdmaint.api.custom_resources.protection import (
+    MIN_CRITICAL_HISTORY_SECONDS,
+    MIN_HISTORY_SECONDS,
+)
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
-from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS, MIN_HISTORY_SECONDS
 from etcdmaint.diagnosis.analysis import volume
 from etcdmaint.diagnosis.analysis.quotas import (
     LARGEST_QUOTA,

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS
+from etcdmaint.api.custom_resources.protection import MIN_CRITICAL_HISTORY_SECONDS
 from etcdmaint.compression.resources import INTERNAL_RESOURCES
 from etcdmaint.diagnosis.analysis.groups import (
     disposable_bytes,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from etcdmaint.api.protection import MIN_CRITICAL_HISTORY_SECONDS
+from etcdmaint.api.custom_resources.protection import MIN_CRITICAL_HISTORY_SECONDS
 from etcdmaint.diagnosis.analysis.groups import group_bytes, plural_of, resource_of, selection_of
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.etcd.types import AlarmKind

@@ -11,7 +11,7 @@ from fractions import Fraction
 from typing import Any, Final
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import ConnectionCondition, ConnectionMember
+from etcdmaint.api.custom_resources.connection import ConnectionCondition, ConnectionMember
 from etcdmaint.errors import NoDiskSpace, SpaceExceeded
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.quantities import format_size

@@ -16,7 +16,7 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from etcdmaint.api.conditions import Condition, combine_into_ready, find_condition, set_conditions
-from etcdmaint.api.connection import (
+from etcdmaint.api.custom_resources.connection import (
     ConnectionCondition,
     ConnectionHost,
     EtcdConnectionStatus,
@@ -25,7 +25,7 @@ from etcdmaint.api.connection import (
 )
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.handlers.clusters.columns import NO_COLUMNS, status_columns
 from etcdmaint.handlers.compaction.conditions import INTERVAL_TOO_SHORT
 from etcdmaint.handlers.runtime.summary import KSTATUS_CONDITIONS

@@ -7,8 +7,8 @@ takes several requests to the API server for each member. It passes on whether i
 from __future__ import annotations
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import ConnectionCondition
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.custom_resources.connection import ConnectionCondition
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.defrag.checks.unchecked import PROBES_UNKNOWN, notes_on_skipped_checks
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.observation import ClusterStatus

@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import partial
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import AwaitedCompaction
+from etcdmaint.api.custom_resources.connection import AwaitedCompaction
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL, format_time
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import PAUSED_ANNOTATION

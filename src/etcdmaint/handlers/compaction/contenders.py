@@ -17,8 +17,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.objects import ClusterKey
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.raw_objects import ClusterKey
 from etcdmaint.compaction.compactor import Compactors
 from etcdmaint.errors import EtcdError
 from etcdmaint.handlers.compaction.compactors import CompactionRequest

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, EtcdConnection
 from etcdmaint.api.fields import parse_compaction_interval
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import COMPACTION_INTERVAL_ANNOTATION, Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.client import Json
 

@@ -8,7 +8,11 @@ a compaction, and the next leader continues that wait. `CompactionRequest` in `c
 from __future__ import annotations
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import AwaitedCompaction, ConnectionCondition, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.connection import (
+    AwaitedCompaction,
+    ConnectionCondition,
+    EtcdConnectionStatus,
+)
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compaction.progress import Progress, longest_gap_seconds
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter

@@ -22,16 +22,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import (
     COMPRESSIONS,
     DEFAULT_AUDIT_BYTES_PER_SECOND,
     AuditStatus,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ClusterRef
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ClusterRef
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.api.vocabulary import ClusterKind, EventSeverity
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from etcdmaint.api.compression import DEFAULT_AUDIT_BYTES_PER_SECOND
+from etcdmaint.api.custom_resources.compression import DEFAULT_AUDIT_BYTES_PER_SECOND
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient

@@ -23,9 +23,9 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Any
 
-from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import waits_for_writes
-from etcdmaint.api.objects import ClusterKey, nested_mapping
+from etcdmaint.api.raw_objects import ClusterKey, nested_mapping
 from etcdmaint.api.vocabulary import ClusterKind, EventSeverity, RunPhase
 from etcdmaint.defrag.record import RunGone
 from etcdmaint.defrag.rule import DefragRule

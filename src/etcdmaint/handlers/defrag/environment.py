@@ -17,10 +17,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 
-from etcdmaint.api.defrag import ClusterRef, EtcdDefrag
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.defrag import ClusterRef, EtcdDefrag
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.metadata import asks_for_dry_run, is_paused
-from etcdmaint.api.objects import cluster_key_of, nested_mapping
+from etcdmaint.api.raw_objects import cluster_key_of, nested_mapping
 from etcdmaint.api.vocabulary import ClusterKind, EventSeverity, RunPhase
 from etcdmaint.defrag.record import RunGone, RunState
 from etcdmaint.defrag.run import MemberTurn

@@ -10,7 +10,7 @@ from datetime import datetime
 
 from etcdmaint.api import stored_text
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
-from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag import DefragCondition, EtcdDefragStatus
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.kube.client import Json

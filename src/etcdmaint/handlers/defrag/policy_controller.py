@@ -29,15 +29,15 @@ from datetime import datetime, timedelta
 from typing import Any, Final, NamedTuple
 
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
-from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
-from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragStatus
-from etcdmaint.api.defrag_policy import (
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, ConnectionCondition
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS, EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag_policy import (
     DEFRAG_POLICIES,
     EtcdDefragPolicy,
     EtcdDefragPolicyStatus,
 )
 from etcdmaint.api.metadata import allowed_unsafe_version, generation_of
-from etcdmaint.api.objects import ClusterKey, nested_mapping
+from etcdmaint.api.raw_objects import ClusterKey, nested_mapping
 from etcdmaint.api.vocabulary import EventSeverity, PolicyCondition, PolicyResult
 from etcdmaint.defrag.scheduling.decision import PolicyDecision, decide
 from etcdmaint.defrag.scheduling.policy_record import (

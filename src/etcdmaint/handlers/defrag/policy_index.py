@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Generic, TypeVar
 
-from etcdmaint.api.objects import cluster_key_of
+from etcdmaint.api.raw_objects import cluster_key_of
 from etcdmaint.handlers.runtime.controller import TrackedObject
 from etcdmaint.kube.resources import ObjectRef
 

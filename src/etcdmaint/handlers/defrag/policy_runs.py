@@ -12,9 +12,14 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragSpec, EtcdDefragStatus
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES, EtcdDefragPolicy
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import (
+    ETCD_DEFRAGS,
+    DefragCondition,
+    EtcdDefragSpec,
+    EtcdDefragStatus,
+)
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES, EtcdDefragPolicy
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.metadata import allowed_unsafe_version, is_paused
 from etcdmaint.api.names import (
@@ -23,7 +28,7 @@ from etcdmaint.api.names import (
     PAUSED_ANNOTATION,
     POLICY_LABEL,
 )
-from etcdmaint.api.objects import ClusterKey, nested_mapping
+from etcdmaint.api.raw_objects import ClusterKey, nested_mapping
 from etcdmaint.api.schema import parse
 from etcdmaint.api.vocabulary import (
     ClusterKind,

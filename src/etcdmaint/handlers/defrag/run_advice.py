@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.etcd.target import SettingNames
 from etcdmaint.kube.client import Json
 

@@ -13,9 +13,9 @@ from datetime import datetime, timedelta
 from functools import lru_cache
 from typing import Any
 
-from etcdmaint.api.defrag import EtcdDefragStatus
+from etcdmaint.api.custom_resources.defrag import EtcdDefragStatus
 from etcdmaint.api.metadata import asks_for_dry_run
-from etcdmaint.api.objects import ClusterKey
+from etcdmaint.api.raw_objects import ClusterKey
 from etcdmaint.api.vocabulary import MemberOutcome, RunPhase
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.types import format_id

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
-from etcdmaint.api.connection import Absence, ConnectionMember
+from etcdmaint.api.custom_resources.connection import Absence, ConnectionMember
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout, TLSFailed

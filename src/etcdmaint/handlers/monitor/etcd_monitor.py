@@ -16,7 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotReady, EtcdError, EtcdmaintError, KubeError
 from etcdmaint.etcd.cluster import ClusterClient, voter_clients

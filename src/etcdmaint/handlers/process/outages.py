@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-from etcdmaint.api.objects import ClusterKey
-from etcdmaint.api.protection import IncidentType
+from etcdmaint.api.custom_resources.protection import IncidentType
+from etcdmaint.api.raw_objects import ClusterKey
 from etcdmaint.handlers.clusters.cluster_object import ClusterObjectController
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.handlers.protection.protectors import ProtectionController

@@ -19,7 +19,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from etcdmaint.api.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
 from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.protection.brakes.brake_testing import BrakeTest, BrakeTestResult, is_test_brake
 from etcdmaint.protection.brakes.flood import Flood

@@ -24,9 +24,9 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from etcdmaint.api.brake import Brake, BrakeScope
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
-from etcdmaint.api.protection import BrakeRecord, BrakeState
+from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.protection import BrakeRecord, BrakeState
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.remedies.brake import has_brake_policy

@@ -19,7 +19,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EtcdError, KubeError
 from etcdmaint.etcd.cluster import ClusterClient

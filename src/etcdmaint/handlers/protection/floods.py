@@ -19,8 +19,8 @@ from functools import partial
 from typing import Final
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.protection import FloodSource
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.protection import FloodSource
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import RPCTimeout

@@ -16,8 +16,8 @@ import logging
 import math
 from collections.abc import Sequence
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
-from etcdmaint.api.protection import Incident
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.protection import Incident
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import KubeError
 from etcdmaint.handlers.runtime.dependencies import ControllerDependencies

@@ -21,8 +21,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
-from etcdmaint.api.brake import BrakeScope
-from etcdmaint.api.protection import BrakeState
+from etcdmaint.api.custom_resources.brake import BrakeScope
+from etcdmaint.api.custom_resources.protection import BrakeState
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import EtcdmaintError, KubeError

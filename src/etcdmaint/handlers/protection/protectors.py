@@ -20,11 +20,19 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, EtcdConnectionStatus
+from etcdmaint.api.custom_resources.connection import (
+    ETCD_CONNECTIONS,
+    EtcdConnection,
+    EtcdConnectionStatus,
+)
+from etcdmaint.api.custom_resources.protection import (
+    Incident,
+    QuotaProtectionSpec,
+    parse_protection_annotation,
+)
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import ClusterKey, nested_mapping
-from etcdmaint.api.protection import Incident, QuotaProtectionSpec, parse_protection_annotation
+from etcdmaint.api.raw_objects import ClusterKey, nested_mapping
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.diagnosis.measuring.latest_writer import latest_writer
 from etcdmaint.errors import AuthenticationFailed, InvalidInput, TLSFailed

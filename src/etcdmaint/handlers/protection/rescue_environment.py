@@ -12,7 +12,7 @@ import math
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import replace
 
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.defrag.record import RunState
 from etcdmaint.errors import KubeError

@@ -13,8 +13,8 @@ import math
 from dataclasses import dataclass, field
 from typing import Final
 
-from etcdmaint.api.brake import BrakeScope
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.custom_resources.brake import BrakeScope
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.handlers.protection.brake_tests import BrakeTests
 from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.controller import TrackedObject

@@ -10,7 +10,7 @@ from __future__ import annotations
 from datetime import datetime
 
 from etcdmaint.api.metadata import asks_for_dry_run, is_paused
-from etcdmaint.api.objects import cluster_key_of, nested_mapping
+from etcdmaint.api.raw_objects import cluster_key_of, nested_mapping
 from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer
 from etcdmaint.kube.client import Json, read_time
 from etcdmaint.kube.resources import FIELD_MANAGER

@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from etcdmaint.api.objects import ClusterKey
+from etcdmaint.api.raw_objects import ClusterKey
 from etcdmaint.clock import Clock
 
 MAX_DELAY_SECONDS: Final = 60.0

@@ -16,9 +16,9 @@ from typing import Any
 
 from etcdmaint.api import stored_text
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
-from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus, StatusRow
+from etcdmaint.api.custom_resources.defrag import DefragCondition, EtcdDefragStatus, StatusRow
 from etcdmaint.api.metadata import asks_for_dry_run, generation_of
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import MemberRow, RunState, plan_of
 from etcdmaint.handlers.runtime.run_columns import blocked_column, summary_column

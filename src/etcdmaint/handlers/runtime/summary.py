@@ -13,13 +13,13 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Final
 
-from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
-from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, ConnectionCondition
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.metadata import ResourceStatus, asks_for_dry_run, generation_of
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult
 from etcdmaint.errors import ClusterCorrupt, InvalidInput, NamespaceNotAllowed, PermissionDenied
 from etcdmaint.kube.client import Json

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdmaint.api.containers import containers_of, program_flags
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.health.control_plane.controllers import renew_deadline_of
 

@@ -21,7 +21,7 @@ from itertools import combinations
 from statistics import median
 from typing import NamedTuple
 
-from etcdmaint.api.connection import SizeSample
+from etcdmaint.api.custom_resources.connection import SizeSample
 
 KEPT_SAMPLES = 48
 """How many samples are kept, one an hour."""

@@ -21,7 +21,7 @@ from typing import Final
 
 from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.kube.client import Json, KubeApi, MaybeUnreadable, NotFound, Unavailable, read_time
 from etcdmaint.kube.resources import LEASES, PODS

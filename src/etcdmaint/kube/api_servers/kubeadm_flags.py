@@ -19,7 +19,7 @@ import yaml
 
 from etcdmaint import yaml_reader
 from etcdmaint.api.containers import flag_spans, parse_flags
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.kube.api_servers.known_servers import ApiServerPod, hosts_without_ports
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS

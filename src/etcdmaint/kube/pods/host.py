@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, HostCapacity, parse_snapshot_count, smallest_capacity
 from etcdmaint.kube.pods.pod import EtcdPod, etcd_container

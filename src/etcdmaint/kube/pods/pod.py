@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from etcdmaint.api.containers import Json, containers_of, program_flags
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.etcd.endpoint import DEFAULT_PORT, Endpoint
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.pods.reader import KeyRef, NamespaceReader

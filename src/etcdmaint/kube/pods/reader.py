@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.errors import CredentialsUnavailable
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS

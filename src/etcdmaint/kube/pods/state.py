@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from etcdmaint.api.containers import Json
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.health.control_plane.probes import Probes, pod_probes
 from etcdmaint.kube.client import read_time
 from etcdmaint.kube.pods.pod import etcd_container

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, KubeError
 from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.etcd.types import Member

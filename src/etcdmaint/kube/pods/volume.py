@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from etcdmaint.api.containers import Json
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube.pods.reader import NamespaceReader

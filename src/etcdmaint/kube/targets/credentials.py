@@ -12,7 +12,7 @@ import binascii
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.errors import CredentialsUnavailable, InvalidInput
 from etcdmaint.etcd.transport.access import Login, Tls
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from etcdmaint.api.connection import EtcdConnectionStatus, FingerprintStatus, Peer
+from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus, FingerprintStatus, Peer
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.known_cluster import Fingerprint

@@ -11,7 +11,7 @@ from typing import Annotated, Literal
 
 from pydantic import AwareDatetime, ConfigDict, Field, ValidationError
 
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.api.schema import Model
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, HostCapacity

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 
-from etcdmaint.api.connection import ConnectionHost, ConnectionMember
+from etcdmaint.api.custom_resources.connection import ConnectionHost, ConnectionMember
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.quantities import format_size

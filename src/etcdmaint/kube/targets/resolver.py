@@ -13,8 +13,8 @@ import math
 from collections.abc import Mapping
 from typing import Any, Final
 
-from etcdmaint.api.defrag import ClusterRef
-from etcdmaint.api.objects import ClusterKey, cluster_key_of, nested_mapping
+from etcdmaint.api.custom_resources.defrag import ClusterRef
+from etcdmaint.api.raw_objects import ClusterKey, cluster_key_of, nested_mapping
 from etcdmaint.api.vocabulary import ClusterKind, RunPhase
 from etcdmaint.clock import Clock, SystemClock
 from etcdmaint.errors import KubeError

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from weakref import WeakValueDictionary
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import (
+from etcdmaint.api.custom_resources.connection import (
     ETCD_CONNECTIONS,
     ConnectionCondition,
     EtcdConnectionSpec,

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from etcdmaint.api.brake import Brake
+from etcdmaint.api.custom_resources.brake import Brake
 from etcdmaint.protection.brakes.flood import Flood
 
 TEST_BRAKE_SECONDS: Final = 20

@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from etcdmaint.api.brake import Brake, BrakeScope
-from etcdmaint.api.protection import BrakeRecord, BrakeState
+from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.protection import BrakeRecord, BrakeState
 
 # Many unrelated clients have these names, so they narrow nothing.
 _COMMON_MANAGERS: Final = (

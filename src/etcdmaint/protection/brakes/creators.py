@@ -15,7 +15,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import alias_target, resource_display_name
 from etcdmaint.kube.api_servers.known_servers import published_addresses

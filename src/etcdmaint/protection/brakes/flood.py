@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from statistics import fmean
 from typing import Final, NamedTuple
 
-from etcdmaint.api.brake import WRITTEN_BY_EVERYONE, BrakeScope
+from etcdmaint.api.custom_resources.brake import WRITTEN_BY_EVERYONE, BrakeScope
 from etcdmaint.health.room.filling import seconds_until_full
 from etcdmaint.quantities import format_size, rough_duration
 

@@ -21,8 +21,8 @@ from dataclasses import dataclass, field
 from itertools import cycle, islice
 from typing import Final, NamedTuple
 
-from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compression.resources import (

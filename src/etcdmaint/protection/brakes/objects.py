@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
 
-from etcdmaint.api.brake import BRAKE_POLICY_NAME, ETCD_BRAKES, Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import BRAKE_POLICY_NAME, ETCD_BRAKES, Brake, BrakeScope
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import resource_display_name
 from etcdmaint.errors import KubeError

@@ -10,7 +10,7 @@ import math
 from datetime import datetime
 
 from etcdmaint.api import stored_text
-from etcdmaint.api.protection import Incident, IncidentType
+from etcdmaint.api.custom_resources.protection import Incident, IncidentType
 
 _RESCUER_REPORTS_WITHIN = 30.0
 """Seconds: two steps of an idle replica. Its report then takes the place of ours, and no Event is posted."""

@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import Final, TypeVar
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import WAIT_FOR_WRITES_ANNOTATION, Resource
 from etcdmaint.errors import KubeError
 from etcdmaint.kube.client import Json, KubeApi, NotFound, Unavailable

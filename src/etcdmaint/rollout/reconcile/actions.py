@@ -13,7 +13,7 @@ from __future__ import annotations
 from enum import Enum, StrEnum, auto
 from typing import Any, Final
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.custom_resources.compression import (
     OBJECTS_LEFT,
     MigrationPhase,
     MigrationStatus,

@@ -16,8 +16,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import ApiServerStatus
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.api_servers.refused_probe import add_probe_rights_advice, mentions_refused_probe
 from etcdmaint.kube.client import Forbidden

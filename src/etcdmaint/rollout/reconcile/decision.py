@@ -21,12 +21,12 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import (
     ApiServerStatus,
     MigrationPhase,
     MigrationStatus,
 )
-from etcdmaint.api.conditions import Condition
 from etcdmaint.rollout.published_policy import can_compress
 from etcdmaint.rollout.reconcile.actions import (
     CLOCK_SKEW_SECONDS,

@@ -14,7 +14,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from etcdmaint.api.compression import ApiServerStatus, MigrationStatus, ResourceCount
+from etcdmaint.api.custom_resources.compression import (
+    ApiServerStatus,
+    MigrationStatus,
+    ResourceCount,
+)
 from etcdmaint.compression.resources import OTHERS_ROW_NAME
 from etcdmaint.compression.stored_value import FRAMED_CONTENTS, ValueContent
 from etcdmaint.rollout.plan import EVENTS, group_and_plural

@@ -20,12 +20,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import (
     OBJECTS_LEFT,
     MigrationPhase,
     MigrationStatus,
 )
-from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.compression.policy import Policy
 from etcdmaint.quantities import format_list

@@ -17,7 +17,8 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import (
     ApiServerStatus,
     AuditStatus,
     GatewaysStatus,
@@ -25,7 +26,6 @@ from etcdmaint.api.compression import (
     StorageCompressionSpec,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import MIGRATED_ANNOTATION
 from etcdmaint.defrag.record import RunState

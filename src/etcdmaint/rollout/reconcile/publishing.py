@@ -15,10 +15,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import (
     ApiServerStatus,
 )
-from etcdmaint.api.conditions import Condition
 from etcdmaint.rollout.published_policy import (
     config_map_manifest,
     is_owned,

@@ -17,7 +17,8 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition, combine_into_ready, find_condition
+from etcdmaint.api.custom_resources.compression import (
     DEFAULT_AUDIT_INTERVAL,
     OBJECTS_LEFT,
     ApiServerStatus,
@@ -28,7 +29,6 @@ from etcdmaint.api.compression import (
     StorageCompressionSpec,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition, combine_into_ready, find_condition
 from etcdmaint.api.fields import format_time
 from etcdmaint.compression.stored_value import ValueContent
 from etcdmaint.errors import EtcdmaintError

@@ -20,7 +20,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Any, Final
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.custom_resources.compression import (
     MigrationPhase,
     MigrationStatus,
 )

@@ -18,8 +18,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
-from etcdmaint.api.compression import ApiServerRow
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import ApiServerRow
 from etcdmaint.clock import Clock
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, resource_display_name

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import ApiServerStatus
 from etcdmaint.errors import KubeError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes

@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.compression.gateway_policy import GatewayPolicy, GatewayRecord, records_prefix
 from etcdmaint.kube.client import NotFound
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POD, POLICY, compress

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import click
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.cli.compression import object as compression_object
 from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.kube.client import Forbidden, Unavailable

@@ -7,7 +7,7 @@ from pathlib import Path
 import yaml
 
 from etcdmaint import __version__
-from etcdmaint.api.defrag_policy import EtcdDefragPolicySpec
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicySpec
 from etcdmaint.api.schema import parse
 from etcdmaint.cli.connect.objects import POLICY
 

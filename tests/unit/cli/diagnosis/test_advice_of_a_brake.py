@@ -5,7 +5,7 @@ from contextlib import nullcontext
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.cli.diagnosis import advice_checks
 from etcdmaint.cli.protection.braking import BrakeRequest
 from etcdmaint.diagnosis.model.calls import AdvisedCall, AdvisedCommand

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.api.brake import ETCD_BRAKES, Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import ETCD_BRAKES, Brake, BrakeScope
 from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.protection.brakes import objects as brakes
 from tests.unit.clock import START

@@ -7,8 +7,12 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from etcdmaint.api.conditions import Condition, set_conditions
-from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus, WhenSpec
+from etcdmaint.api.custom_resources.connection import ConnectionMember
+from etcdmaint.api.custom_resources.defrag_policy import (
+    EtcdDefragPolicy,
+    EtcdDefragPolicyStatus,
+    WhenSpec,
+)
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunPhase
 from etcdmaint.defrag.scheduling.decision import decide

@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
+from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import MemberRole, PolicyResult, RunCause, RunPhase
 from etcdmaint.defrag.scheduling.decision import decide

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.api.brake import INSTALL_POLICY_COMMAND
+from etcdmaint.api.custom_resources.brake import INSTALL_POLICY_COMMAND
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel, ObjectGroup, StepPurpose
 from etcdmaint.diagnosis.remedies.cures import raise_quota_step
 from etcdmaint.etcd.reachability import UnreachableReason

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdmaint.api.connection import ForecastStatus
+from etcdmaint.api.custom_resources.connection import ForecastStatus
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.time_left import BASIS_OPERATOR_FORECAST, time_left
 from etcdmaint.diagnosis.model.pace import GrowthSigns, estimate_growth_rates

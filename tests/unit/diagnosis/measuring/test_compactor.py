@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdmaint.api.connection import EtcdConnectionStatus
+from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.compactor import history_stays

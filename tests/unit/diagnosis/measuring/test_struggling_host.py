@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdmaint.api.connection import EtcdConnectionStatus
+from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.api.connection import EtcdConnectionStatus
+from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
 from etcdmaint.cli.diagnosis.advised_flags import with_advised_flags
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.cli.options import KubernetesOptions, ObjectName

@@ -4,8 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint

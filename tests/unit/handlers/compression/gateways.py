@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from etcdmaint.api.compression import GatewaysStatus, StorageCompressionSpec
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import GatewaysStatus, StorageCompressionSpec
 from tests.unit.api.compression_cases import entry
 
 CONFIGMAPS = entry(resources=["configmaps"])

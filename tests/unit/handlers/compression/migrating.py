@@ -3,7 +3,7 @@
 from dataclasses import replace
 from unittest.mock import Mock
 
-from etcdmaint.api.compression import MigrationStatus
+from etcdmaint.api.custom_resources.compression import MigrationStatus
 from etcdmaint.api.names import Resource
 from etcdmaint.handlers.compression.rollout import RolloutExecutor
 from etcdmaint.rollout.migration import by_api as migrations

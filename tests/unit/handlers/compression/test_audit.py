@@ -11,7 +11,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.custom_resources.compression import (
     AuditStatus,
     StorageCompressionConfiguration,
     StorageCompressionStatus,

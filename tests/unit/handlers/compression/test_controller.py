@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS, AuditStatus
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS, AuditStatus
 from etcdmaint.compression.policy import file_hash
 from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, MemberUnreachable

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.errors import ClusterNotFound

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import markers_prefix
 from etcdmaint.etcd.client import MemberClient

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.errors import ClusterNotFound, LeadershipLost
 from etcdmaint.handlers.compression import controller as compression
 from tests.unit.api.compression_cases import entry

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.api.compression import StorageCompressionSpec
+from etcdmaint.api.custom_resources.compression import StorageCompressionSpec
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.compression import StorageCompressionSpec
+from etcdmaint.api.custom_resources.compression import StorageCompressionSpec
 from etcdmaint.compression.gateway_policy import GatewayPolicy, GatewayRecord, records_prefix
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.target import Target

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.compression.frame import encode
 from etcdmaint.handlers.compression.migration import Migration
 from etcdmaint.health.room.fit import QuotaUsage

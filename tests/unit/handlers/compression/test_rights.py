@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.conditions import find_condition
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.kube.client import Forbidden, MaybeUnreadable, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.rollout.servers import readers, routes

@@ -10,7 +10,7 @@ from typing import Any, Self
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS, AuditStatus
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS, AuditStatus
 from etcdmaint.api.names import Resource
 from etcdmaint.api.vocabulary import EventSeverity
 from etcdmaint.errors import ClusterNotFound

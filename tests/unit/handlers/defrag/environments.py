@@ -8,7 +8,7 @@ from typing import Any
 
 import yaml
 
-from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS, EtcdDefrag
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.handlers.defrag.environment import DefragEnvironment
 from etcdmaint.handlers.runtime.dependencies import ControllerDependencies

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.compression import COMPRESSIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.chart.other_objects import describe_other_active_objects
 from etcdmaint.defrag.record import RunState

@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.defrag.runner import Runner
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.handlers.defrag import controller as handler

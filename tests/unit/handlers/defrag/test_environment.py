@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import EventSeverity, RunPhase
 from etcdmaint.defrag.record import RunGone, RunState
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, StopRequested

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
 from etcdmaint.kube.client import Unavailable
 from tests.unit.clock import settle

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.handlers.runtime.run_status import status_from_state

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from tests.unit.clock import settle
 from tests.unit.handlers.policies import CLUSTER, World, full
 

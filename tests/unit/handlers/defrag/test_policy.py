@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.errors import ClusterNotReady, KubeError
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.defrag.controller import DefragController

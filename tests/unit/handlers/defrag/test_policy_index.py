@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.handlers.defrag.policy_index import PolicyIndex
 from etcdmaint.handlers.runtime.controller import TrackedObject
 from etcdmaint.kube.resources import ETCD_CLUSTERS

@@ -5,8 +5,8 @@ import copy
 import pytest
 
 from etcdmaint.api.conditions import find_condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.kube.client import Unavailable
 from tests.unit.handlers.policies import CLUSTER, World, full
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import DefragRule

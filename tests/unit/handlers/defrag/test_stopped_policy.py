@@ -5,8 +5,8 @@ from contextlib import nullcontext
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.errors import ClusterNotReady
 from tests.unit.clock import settle
 from tests.unit.handlers.defrag.environments import Api, asked, environment

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import AddressMap

@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import pytest
 
-from etcdmaint.api.connection import EtcdConnectionStatus
+from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
 from etcdmaint.errors import (
     AuthenticationFailed,
     CredentialsUnavailable,

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.errors import MemberUnreachable, WrongMember
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.runtime.connection_pool import ConnectionPool

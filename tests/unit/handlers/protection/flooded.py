@@ -15,7 +15,7 @@ from datetime import timedelta
 from functools import cache
 from types import SimpleNamespace
 
-from etcdmaint.api.brake import BRAKE_POLICY_NAME, Brake
+from etcdmaint.api.custom_resources.brake import BRAKE_POLICY_NAME, Brake
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import Header, KeyValue, MemberStatus, RangeResult

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
 from etcdmaint.handlers.protection.brake_tests import BrakeTests
 from etcdmaint.protection.brakes.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
 from etcdmaint.protection.brakes.flood import Flood, FloodOrigin

@@ -3,7 +3,7 @@
 from unittest.mock import AsyncMock, Mock
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.protection.protectors import ConnectionProtection
 from tests.unit.handlers.etcds import World

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.protection import Incident
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.protection import Incident
 from etcdmaint.handlers.protection import incidents
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ObjectRef

@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.protection import Incident
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.protection import Incident
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.protection.protectors import ConnectionProtection
 from tests.unit.handlers.etcds import World

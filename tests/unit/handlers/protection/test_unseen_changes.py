@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals

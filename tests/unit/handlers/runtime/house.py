@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Any
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.handlers.runtime.controller import Controller, TrackedObject
 from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef

@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.api.defrag import EtcdDefrag
-from etcdmaint.api.protection import IncidentType
+from etcdmaint.api.custom_resources.connection import ConnectionMember
+from etcdmaint.api.custom_resources.defrag import EtcdDefrag
+from etcdmaint.api.custom_resources.protection import IncidentType
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, RunState
 from etcdmaint.errors import MemberUnreachable

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.errors import CredentialsUnavailable
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.kube.client import Forbidden

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.names import MEMORY_SIZE_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind, SizeSource
 from etcdmaint.etcd.endpoint import AddressMap

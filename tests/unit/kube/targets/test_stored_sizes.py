@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.health.room.disk import volume_of

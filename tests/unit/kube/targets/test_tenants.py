@@ -5,8 +5,8 @@ import json
 
 import pytest
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.errors import AuthenticationRequired, NamespaceNotAllowed, TLSFailed
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.etcd.transport.access import Access

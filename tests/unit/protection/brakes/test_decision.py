@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdmaint.api.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
 from etcdmaint.protection.brakes.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
 from etcdmaint.protection.brakes.decision import BrakeAction, BrakeInputs, decide
 from etcdmaint.protection.brakes.flood import Flood, FloodOrigin

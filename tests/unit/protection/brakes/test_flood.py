@@ -6,8 +6,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdmaint.api.brake import BrakeScope
-from etcdmaint.api.protection import BrakeRecord, BrakeState
+from etcdmaint.api.custom_resources.brake import BrakeScope
+from etcdmaint.api.custom_resources.protection import BrakeRecord, BrakeState
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue

@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.protection.brakes.flood_watch import (

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.brake import BRAKE_POLICY_NAME, Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import BRAKE_POLICY_NAME, Brake, BrakeScope
 from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.protection.brakes.objects import (

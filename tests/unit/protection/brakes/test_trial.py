@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
 from etcdmaint.protection.brakes.brake_testing import (
     TEST_BRAKE_REASON,
     BrakeTest,

@@ -1,6 +1,6 @@
 """The audits of a rollout."""
 
-from etcdmaint.api.compression import AuditStatus, ResourceCount
+from etcdmaint.api.custom_resources.compression import AuditStatus, ResourceCount
 from etcdmaint.rollout.published_policy import read_version
 from etcdmaint.rollout.reconcile.actions import RolloutAction
 from etcdmaint.rollout.servers.fleet import converged_condition

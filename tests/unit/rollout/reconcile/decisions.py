@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from etcdmaint.api.compression import ResourceCount, StorageCompressionStatus
+from etcdmaint.api.custom_resources.compression import ResourceCount, StorageCompressionStatus
 from etcdmaint.rollout.reconcile.actions import RolloutAction
 from etcdmaint.rollout.reconcile.decision import decide
 from tests.unit.rollout.reconcile.audits import SETTLED, audit

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.compression import GatewaysStatus
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import GatewaysStatus
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.api_servers.refused_probe import refused_probe_message
 from etcdmaint.kube.client import Forbidden

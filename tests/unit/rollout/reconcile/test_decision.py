@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import (
     GatewaysStatus,
     MigrationStatus,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import RunPhase
 from etcdmaint.defrag.record import RunState
 from etcdmaint.kube.client import Forbidden

@@ -5,12 +5,12 @@ from datetime import timedelta
 
 import pytest
 
-from etcdmaint.api.compression import (
+from etcdmaint.api.conditions import Condition, set_conditions
+from etcdmaint.api.custom_resources.compression import (
     CompressionCondition,
     MigrationStatus,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition, set_conditions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.rollout.migration.room import FITS

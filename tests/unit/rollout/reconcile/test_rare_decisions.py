@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.compression import ApiServerRow, ResourceCount
+from etcdmaint.api.custom_resources.compression import ApiServerRow, ResourceCount
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.rollout.published_policy import read_version
 from etcdmaint.rollout.reconcile.actions import RolloutAction

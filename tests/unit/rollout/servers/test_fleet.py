@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.compression import MigrationPhase, MigrationStatus
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.compression import MigrationPhase, MigrationStatus
 from etcdmaint.kube.api_servers.known_servers import api_server_addresses
 from etcdmaint.rollout.reconcile.migration import status_to_resume_from
 from etcdmaint.rollout.servers.fleet import (

@@ -16,7 +16,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
-from etcdmaint.api.objects import nested_mapping
+from etcdmaint.api.raw_objects import nested_mapping
 
 ETCD_BRAKES: Final = Resource(
     ETCDMAINT_GROUP, ETCDMAINT_VERSION, "etcdbrakes", "EtcdBrake", namespaced=False

@@ -13,7 +13,7 @@ from typing import Annotated, Final
 
 from pydantic import BeforeValidator
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.api.fields import EnumValue, NonNegativeInt64, Seconds, Time, parse_history_seconds
 from etcdmaint.api.names import QUOTA_PROTECTION_ANNOTATION
 from etcdmaint.api.schema import SpecModel, StatusModel, parse

@@ -10,7 +10,7 @@ from typing import Annotated, Final
 
 from pydantic import Field, model_validator
 
-from etcdmaint.api.defrag import RunSpec
+from etcdmaint.api.custom_resources.defrag import RunSpec
 from etcdmaint.api.fields import EnumValue, MemberId, NonNegativeInt64, Percentage, Time
 from etcdmaint.api.metadata import CustomResource, ResourceStatus, is_dry_run, is_paused
 from etcdmaint.api.names import COZYSTACK_GROUP, COZYSTACK_VERSION, Resource

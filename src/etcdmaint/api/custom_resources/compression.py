@@ -17,7 +17,7 @@ from typing import Annotated, Final
 
 from pydantic import BeforeValidator, Field
 
-from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.fields import (
     AS_TUPLE,
     EnumValue,

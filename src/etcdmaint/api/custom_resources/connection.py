@@ -14,6 +14,12 @@ from typing import Annotated, Any, Final
 from pydantic import BeforeValidator, Field
 
 from etcdmaint.api.conditions import find_condition
+from etcdmaint.api.custom_resources.protection import (
+    BrakeRecord,
+    FloodSource,
+    Incident,
+    QuotaProtectionSpec,
+)
 from etcdmaint.api.fields import (
     AS_TUPLE,
     ByteQuantity,
@@ -30,7 +36,6 @@ from etcdmaint.api.fields import (
 )
 from etcdmaint.api.metadata import CustomResource, ResourceStatus
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
-from etcdmaint.api.protection import BrakeRecord, FloodSource, Incident, QuotaProtectionSpec
 from etcdmaint.api.schema import SpecModel, StatusModel, valid_unique_rows
 from etcdmaint.api.vocabulary import MemberRole, SizeSource
 
