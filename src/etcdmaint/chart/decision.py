@@ -5,7 +5,8 @@ server-side apply would either overwrite a person's emergency change, or fail on
 starts from the spec as it would be without the values, and lays the values over it. Where another field manager
 has set a field differently than the values ask, one of three things happens:
 
-- If the last Job had applied the same value, the setting is a later patch, and stays.
+- If the last Job had applied the same value, the setting is a later patch, and stays. That does not hold for
+  the fields by which the modes `observe` and `off` stop changes to etcd, or with `connect.forceConflicts`.
 - If `connect.mode=off` needs the field to stop changes to etcd, the Job overrides the setting. It gives the
   field back when that mode ends.
 - Otherwise it is a conflict, and the Job fails. With `connect.forceConflicts`, the values win instead.

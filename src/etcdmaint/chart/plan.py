@@ -67,7 +67,7 @@ async def plan_changes(
     main_change = decide(connection, values, main_record)
     changes = [main_change]
     stored_main_record = LastAppliedRecord.from_annotation(connection.live_object)
-    # Every record says whether this is a trial, so that the policy still tells if the connection is deleted.
+    # Every record says whether this is a trial, so that the policy keeps that fact when the connection is gone.
     is_trial = not main_change.record.protects_without_mode
     for managed in selection.objects:
         # If no Job has left a record yet, an existing object is judged by its own settings.

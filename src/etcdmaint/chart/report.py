@@ -132,9 +132,8 @@ def _describe_deviations(
     # The user knows the fields in the values, and `describe_kept_patches` warns of those that others changed.
     explained = [*from_values, *change.kept_patches]
     if from_values.get("rule.all"):
-        explained.append(
-            "rule"
-        )  # `rule.all` excludes the thresholds, so their absence is no surprise.
+        # `rule.all` excludes the thresholds, so their absence is no surprise.
+        explained.append("rule")
     fields = flatten(after["spec"])
     for path, value in expected.items():
         if fields.get(path, False) != value and not is_below(path, *explained):

@@ -2,8 +2,8 @@
 
 The Job copies a control-plane host's certificates for etcd into two Secrets. Helm does not know those, so a key
 to etcd would stay behind after an uninstall. Deleting them loses nothing, because the next install copies them
-again. But a person can have made Secrets of the same names, or can use ours in an EtcdConnection of their own,
-and such Secrets must stay.
+again, and gateways read their certificates from the host. But a person can have made Secrets of the same names,
+or can use ours in an EtcdConnection of their own, and such Secrets must stay.
 
 Field managers alone cannot tell. The Job writes EtcdConnections as CHART_MANAGER, but it writes Secrets as
 FIELD_MANAGER, just as a person's `etcdmaint connect` does. So the Job marks its Secrets with an annotation.

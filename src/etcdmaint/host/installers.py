@@ -96,7 +96,7 @@ def installer_on(host: HostConfiguration, member: ProgramSettings) -> EtcdInstal
     default_advice = INSTALLER_BY_PROFILE[name]
     service = host.service
     if not service:
-        # No service of k3s or RKE2 was found, so there is nothing to adapt the advice to.
+        # Only k3s and RKE2 have such a service. The advice for other installers is the same on every host.
         return default_advice
     # After `--cluster-reset`, etcd's configuration file has force-new-cluster until the next start. An etcd
     # that is started with that file drops all other members, so the advice must not offer the file.

@@ -1,7 +1,7 @@
 """Finds the etcd of a control-plane host, and the files that a client of it needs.
 
-A `HostProfile` is a *host profile*: what one installer, such as kubeadm or k3s, has put on this host. Commands
-get it by --profile (`read_host_profile`), or by detection (`detect_host_profile`).
+A `HostProfile` describes what one installer, such as kubeadm or k3s, has put on this host. Commands get it by
+--profile (`read_host_profile`), or by detection (`detect_host_profile`).
 
 This module is imported for every `--help`, so it imports the readers only when a command runs.
 """

@@ -4,8 +4,7 @@ The API server removes the fields that a version's schema does not have. It does
 or writes an object. Source: pruning and defaulting in k8s.io/apiextensions-apiserver/pkg/apiserver/schema.
 
 That removal is *pruning*. A schema with `_PRESERVE` keeps fields that it does not declare. One with `_EMBEDDED`
-describes a whole object, and keeps its apiVersion, kind and metadata. `mapping_at` returns the mapping
-at a path, or an empty one.
+describes a whole object, and keeps its apiVersion, kind and metadata.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 Defaults stay, so that the new object behaves like the old one. Values that the control plane allocates, such
 as a cluster IP, stay only if a client chose them, which metadata.managedFields shows.
 
-`mapping_at` returns the mapping at a path itself, or an empty one. `pop_fields` removes fields in place, and
-returns those that were there. In managedFields, `f:NAME` is a field, and `k:KEY` an item of a list.
+In managedFields, `f:NAME` is a field, and `k:KEY` an item of a list.
 """
 
 from __future__ import annotations

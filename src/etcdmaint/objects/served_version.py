@@ -3,9 +3,6 @@
 kube-apiserver still stores CustomResourceDefinitions and APIServices as v1beta1. Other objects keep an old
 version until they are written again. Sources: pkg/apis/apiextensions/v1 in k8s.io/apiextensions-apiserver,
 and the types and zz_generated.prerelease-lifecycle.go in k8s.io/api.
-
-`mapping_at` returns the mapping at a path, or an empty one.
-`pop_fields` removes fields, and returns those that were there.
 """
 
 from __future__ import annotations
