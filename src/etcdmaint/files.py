@@ -24,13 +24,13 @@ NOT_TEXT = "is not UTF-8 text: it is binary, or saved in another encoding"
 """The fault of a file that cannot be decoded."""
 
 
-def decode_utf8(data: bytes, *, field: str, name: str = "") -> str:
+def decode_utf8(data: bytes, *, field: str, name: str = "", errors: str = "strict") -> str:
     """Decode UTF-8, with or without a byte order mark. Raises InvalidInput as `read_whole` does."""
     # The error is not chained, because it holds the bytes, which may be a secret.
     with suppress(UnicodeDecodeError):
         # UTF-16 without a byte order mark may be valid UTF-8, but has NULs.
         if b"\0" not in data:
-            return data.decode("utf-8-sig")
+            return data.decode("utf-8-sig", errors)
     raise InvalidInput(field, f"{name} {NOT_TEXT}" if name else NOT_TEXT)
 
 

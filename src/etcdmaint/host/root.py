@@ -83,7 +83,8 @@ class HostRoot:
         """Read a text file; "" if that fails."""
         path = self.path(on_host)
         try:
-            return decode_utf8(self.data(on_host), field=str(path))
+            # systemd and the shell accept a comment in another encoding, so the service runs with such a file.
+            return decode_utf8(self.data(on_host), field=str(path), errors="replace")
         except InvalidInput as error:
             self.problems.append(f"{path} {error.fault}")
             return ""

@@ -70,7 +70,7 @@ class Kind(NamedTuple):
 
 
 YAML = ("utf-16",)
-PEM = ("latin-1",)
+PEM = HOST_FILE = ("latin-1",)
 KINDS = {
     "encryption": Kind(CONFIG, "storage validate given", "a valid EncryptionConfiguration", YAML),
     "--encryption-config": Kind(
@@ -115,12 +115,14 @@ KINDS = {
         f"[Service]\nExecStart=/bin/k3s server --token {KEY} --data-dir /mine\n",
         K3S,
         "mine/server",
+        HOST_FILE,
         path="etc/systemd/system/k3s.service",
     ),
     "etcd.env": Kind(
         "ETCD_TRUSTED_CA_FILE=/mine.pem\nETCD_LISTEN_CLIENT_URLS=https://ADDRESS\n",
         "status --profile=kubespray --root=.",
         "ADDRESS",
+        HOST_FILE,
         path="etc/etcd.env",
     ),
 }
