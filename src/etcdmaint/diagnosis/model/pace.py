@@ -191,14 +191,10 @@ def estimate_growth_rates(
     report: ClusterSummary, activity: WriteActivity, signs: GrowthSigns
 ) -> GrowthRates | None:
     """Return how the member with the least room grows; None without a quota or a volume that limits it."""
-    spaces = [
-        _MemberSpace(limit - each.db_size_in_use, each.db_size_in_use, each.reclaimable or 0)
-        for each in report.members
-        if (limit := each.size_limit_bytes) and each.db_size_in_use is not None
-    ]
-    if not spaces:
+    space = _least_space(report)
+    if space is None:
         return None
-    bytes_until_full, in_use_bytes, free_page_bytes = min(spaces)
+    bytes_until_full, in_use_bytes, free_page_bytes = space
     rates = _write_rates(activity, signs, bytes_until_full)
     file_grows_with_writes = rates.total > 0 and 2 * signs.file_growth > rates.total
     if file_grows_with_writes and signs.before.compactions == signs.after.compactions:
@@ -251,6 +247,16 @@ def estimate_growth_rates(
         mean_bytes_per_second=put_bytes / uptime,
         is_burst=mean_is_usual_load and surge > _BURST_FACTOR and not writes_have_lasted,
     )
+
+
+def _least_space(report: ClusterSummary) -> _MemberSpace | None:
+    """Return the space of the member that is nearest to its limit; None if no member's limit is known."""
+    spaces = (
+        _MemberSpace(limit - each.db_size_in_use, each.db_size_in_use, each.reclaimable or 0)
+        for each in report.members
+        if (limit := each.size_limit_bytes) and each.db_size_in_use is not None
+    )
+    return min(spaces, default=None)
 
 
 def file_bytes_of(activity: WriteActivity) -> float:

@@ -233,12 +233,12 @@ class _PlanWriter:
 
     def _write_new_texts(self, steps: Iterable[AdviceStep]) -> tuple[str, ...]:
         """Return the texts of the steps that the plan does not have yet, and mark them as written."""
-        texts = []
+        new_steps = []
         for step in steps:
             if not self._was_written(step):
                 self._mark_written(step)
-                texts.append(step.text)
-        return tuple(texts)
+                new_steps.append(step)
+        return tuple(step.text for step in new_steps)
 
     def _was_written(self, step: AdviceStep) -> bool:
         return _ignoring_role(step) in self._written_steps
