@@ -420,9 +420,8 @@ class Examination:
         """
         first_scrape = self.survey.latest_scrape
         answering_ids = [each for each, _, _ in self.survey.answers()]
-        facts, watch = await self._watch_between_scrapes(
-            facts, member_id, answering_ids, read_interval
-        )
+        watch = await self._watch_between_scrapes(facts, member_id, answering_ids, read_interval)
+        facts = counts.with_writers(facts, watch.activity)
 
         examined_seconds = max(time.time() - first_scrape.at, watch.seconds)
         statuses = await self._statuses(answering_ids)
@@ -450,10 +449,8 @@ class Examination:
 
     async def _watch_between_scrapes(
         self, facts: DiagnosisFacts, member_id: int, answering_ids: list[int], read_interval: float
-    ) -> tuple[DiagnosisFacts, _Watch]:
+    ) -> _Watch:
         """Watch the writes and time some reads, between two scrapes of /metrics, and update `survey`.
-
-        Returns the facts with the writers and their rates, and the watch.
 
         The survey's own scrape cannot serve as the first, or our counting would be taken for the clients' load.
         """
@@ -465,12 +462,11 @@ class Examination:
             activity = await self._watch_writes(facts, member_id)
             # The wait for a slow read, scrape or status must not lower the rates.
             activity.stop()
-        facts = counts.with_writers(facts, activity)
         latest = await self._scrape(list(_metrics_by_member(earlier)))
         self.survey = replace(
             self.survey, earlier_scrape=earlier, latest_scrape=latest, reads=reads.result()
         )
-        return facts, _Watch(
+        return _Watch(
             activity=activity,
             before=earlier.members.get(member_id),
             after=latest.members.get(member_id),

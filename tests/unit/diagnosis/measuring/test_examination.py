@@ -10,7 +10,7 @@ import pytest
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts
-from etcdmaint.diagnosis.measuring import examination
+from etcdmaint.diagnosis.measuring import counts, examination
 from etcdmaint.diagnosis.measuring.examination import Examination
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.survey import Scrape, Survey
@@ -60,9 +60,10 @@ async def test_a_slow_member_does_not_lower_the_write_rate(monkeypatch: pytest.M
         watching_seconds=2,
     )
 
-    facts, watch = await examining._watch_between_scrapes(
+    watch = await examining._watch_between_scrapes(
         DiagnosisFacts(members=()), member_id=1, answering_ids=[1], read_interval=1
     )
+    facts = counts.with_writers(DiagnosisFacts(members=()), watch.activity)
 
     # The growth and the time left are estimated from the activity later on.
     assert watch.activity.seconds == 2
