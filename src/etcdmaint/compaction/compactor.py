@@ -358,8 +358,7 @@ class Compactors:
         while True:
             try:
                 await compactor.run()
-            except Exception:
-                # A bug in one cluster's compactor must not stop the others, nor this one for good.
+            except Exception:  # A bug must not stop other clusters, nor this one for good.
                 log.exception(
                     "a fault while compacting", extra={"cluster": format_id(compactor.cluster_id)}
                 )
