@@ -106,6 +106,7 @@ class WriteActivity:
         self.clock = clock
         self._since = clock.monotonic()
         self._stopped_at = math.inf
+        self._interrupted_at = math.inf
         self.last = 0
         """The newest revision that was counted or skipped, or 0 until the first change is counted."""
         self._remembered_keys = 0
@@ -127,10 +128,34 @@ class WriteActivity:
         """Note that the watch has ended, so that `seconds` and the rates keep their values."""
         self._stopped_at = self._counted_until
 
+    def interrupt(self, fault: str) -> None:
+        """Note that nothing is seen from now on, and why."""
+        self.fault = fault
+        self._interrupted_at = min(self._interrupted_at, self._counted_until)
+
+    def resume(self) -> None:
+        """Note that etcd has confirmed a watch."""
+        self.fault = ""
+        self._interrupted_at = math.inf
+        # The next change shows how many revisions were missed, but only if one was counted before it.
+        # Otherwise the time without a watch would pass for a time without writes.
+        if not self.last:
+            self.fade(0)
+
+    @property
+    def _interrupted_seconds(self) -> float:
+        return max(self._counted_until - self._interrupted_at, 0.0)
+
     @property
     def share_seen(self) -> float:
-        """How much of what was written has been seen, from 0 to 1."""
-        return self.seen_revisions / self._written_revisions if self._written_revisions else 1.0
+        """How much of what was written has been seen, from 0 to 1.
+
+        During an interruption, no revisions tell what is missed. The writes are then taken to go on as before.
+        """
+        if not self._written_revisions:
+            return 1.0
+        share_of_time = 1 - self._interrupted_seconds / max(self.seconds, 0.001)
+        return share_of_time * self.seen_revisions / self._written_revisions
 
     @property
     def count_to_rate_factor(self) -> float:
@@ -204,6 +229,8 @@ class WriteActivity:
     def fade(self, kept_share: float) -> None:
         """Multiply all counts by `kept_share`, a share from 0 to 1, so that old writes count less and less."""
         self._since = self._counted_until - kept_share * self.seconds
+        if self._interrupted_seconds:
+            self._interrupted_at = self._counted_until - kept_share * self._interrupted_seconds
         self.seen_revisions *= kept_share
         self._written_revisions *= kept_share
         self.net_new_bytes *= kept_share
@@ -241,7 +268,7 @@ async def follow(
                 async with reader.client.watch(*ALL_KEYS, start_revision=start_revision) as changes:
                     begun = True
                     failures = 0
-                    activity.fault = ""
+                    activity.resume()
                     watching()
                     rest_seconds = await _count_for_a_while(
                         reader.client, changes, activity, last_revision
@@ -259,7 +286,7 @@ async def follow(
             # does, unless no watch has ever begun or the failures go on.
             if not begun or failures > MAX_FAILURES:
                 raise
-            activity.fault = str(error)
+            activity.interrupt(str(error))
             start_revision = _FROM_NOW
             await activity.clock.sleep(1.0)
 

@@ -179,10 +179,12 @@ class WriteWatcher:
                 async with asyncio.timeout(self.watching_seconds):
                     await follow(_OneMember(self.cluster, self.cluster.client(member_id)), activity)
         except EtcdmaintError as error:
-            self.unknown.append(f"Who writes: {error}.")
+            activity.interrupt(str(error))
             if facts.quorum_read_succeeded:
                 # Still wait, so that the metrics around the watch show the growth.
                 await asyncio.sleep(self.watching_seconds - activity.seconds)
+        if activity.fault:
+            self.unknown.append(f"Who writes: {activity.fault}.")
         return activity
 
     async def _scrape(self, member_ids: list[int]) -> Scrape:
