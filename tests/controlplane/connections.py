@@ -3,23 +3,11 @@
 from __future__ import annotations
 
 import http.client
-import socket
 import ssl
 from collections import deque
 from collections.abc import Mapping
 
 _CLOSED = (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError, ssl.SSLZeroReturnError)
-
-
-class _TlsConnection(http.client.HTTPSConnection):
-    """Wraps its socket before it connects. Python 3.11.7 leaks one that is reset between the two."""
-
-    def connect(self) -> None:
-        plain = socket.socket(socket.AF_INET6 if ":" in self.host else socket.AF_INET)
-        self.sock = self._context.wrap_socket(plain, server_hostname=self.host)
-        self.sock.settimeout(self.timeout)
-        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.sock.connect((self.host, self.port))
 
 
 class KeptConnections:
@@ -65,7 +53,9 @@ class KeptConnections:
             if self._context is None:
                 return http.client.HTTPConnection(self._host, self._port, timeout=timeout), False
             return (
-                _TlsConnection(self._host, self._port, timeout=timeout, context=self._context),
+                http.client.HTTPSConnection(
+                    self._host, self._port, timeout=timeout, context=self._context
+                ),
                 False,
             )
         kept.timeout = timeout

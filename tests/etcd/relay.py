@@ -57,13 +57,11 @@ class Relay:
         to = member if isinstance(member, Endpoint) else Endpoint("127.0.0.1", at(member).port)
         back, forth = await asyncio.open_connection(to.host, to.port)
         self._open += [writer, forth]
-        # Python 3.11 logs a handler that is cancelled when its loop ends.
-        with contextlib.suppress(asyncio.CancelledError):
-            async with asyncio.TaskGroup() as group:
-                for direction, (source, sink) in enumerate(((reader, forth), (back, writer))):
-                    on_the_way: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(1024)
-                    group.create_task(self._send(source, on_the_way, direction))
-                    group.create_task(self._deliver(on_the_way, sink))
+        async with asyncio.TaskGroup() as group:
+            for direction, (source, sink) in enumerate(((reader, forth), (back, writer))):
+                on_the_way: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(1024)
+                group.create_task(self._send(source, on_the_way, direction))
+                group.create_task(self._deliver(on_the_way, sink))
 
     async def _send(
         self, reader: asyncio.StreamReader, on_the_way: asyncio.Queue, direction: int
