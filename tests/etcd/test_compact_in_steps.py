@@ -118,7 +118,7 @@ def test_no_step_is_taken_if_another_compactor_wins_during_the_wait(start):
     assert (begun.returncode, json.loads(out)["reason"], compactions(member)) == (0, "lost", [])
 
 
-def test_the_steps_end_when_another_compactor_wins(start):
+def test_the_steps_go_on_when_another_compactor_wins_a_round_meanwhile(start):
     cluster, member = start()
     goal, begun = read_key(member).head, begin(cluster, "10ms", frozen_after=1)
     try:
@@ -127,11 +127,11 @@ def test_the_steps_end_when_another_compactor_wins(start):
         member.gateway.put(KEY, b"2")
     finally:
         begun.send_signal(signal.SIGCONT)
-    out, _ = begun.communicate(timeout=60)
-    assert (begun.returncode, json.loads(out)["reason"]) == (0, "lost")
-    assert len(compactions(member)) == 1
-    assert json.loads(out)["revision"] == compacted_to(member) < goal
-    assert read_key(member).version == 1
+    out, _ = begun.communicate(timeout=240)
+    assert (begun.returncode, json.loads(out)["reason"]) == (0, "won")
+    assert json.loads(out)["revision"] == compacted_to(member) == goal
+    assert read_key(member).version == 2
+    assert committed_size(member) < 0.95 * QUOTA
 
 
 def test_an_interruption_leaves_the_key_alone_and_the_next_run_goes_on(start):

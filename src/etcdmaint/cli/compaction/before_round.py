@@ -132,8 +132,8 @@ class StepsBeforeRound:
         with suppress(EtcdmaintError):
             await warn_of_slow_steps(self._compaction, self._state.revision)
 
-    async def take_steps(self) -> None:
-        """Take steps until the rest fits into the single compaction of the election's round.
+    async def take_steps(self) -> ElectionState:
+        """Take steps until the rest fits into one compaction, and return the state for the election's round.
 
         Raises CompactionRefused if the rest may not fit, MembersDiffer, and EtcdError.
         """
@@ -165,6 +165,7 @@ class StepsBeforeRound:
         # If NOSPACE was armed meanwhile, the rest is compacted in one piece, which has to fit the
         # disks.
         await self._disks.require_room()
+        return await compaction.state_for_last_step(self._state.version)
 
     async def _step_with_retries(self) -> CompactionAllowance | None:
         """Take all steps but the last. If the rest may not fit, return the allowance."""

@@ -68,7 +68,7 @@ async def compact_by_election(connection: ConnectionOptions, interval: float) ->
             # Members may have come and gone meanwhile.
             await cluster.refresh()
             await require_same_data(cluster, timeout=timeout)
-            await steps.take_steps()
+            state = await steps.take_steps()
         except CompactionRefused as refusal:
             consequence = NOTHING_MORE_COMPACTED if steps.compacted else NOTHING_COMPACTED
             return refused(consequence, refusal, steps.compacted)

@@ -103,8 +103,7 @@ def with_steps_included(result: CompactResult, stepped_to_revision: int) -> Comp
         return result
     message = result.message.replace(NOTHING_COMPACTED, NOTHING_MORE_COMPACTED)
     if result.reason == RoundResult.LOST:
-        # Another client has won the election, and may compact all the remaining history at once.
-        message += " The rest may not fit into that client's next compaction. Run this again."
+        message += " Run this again for the rest."
     if result.reason == _RESTORED:
         # The snapshot that etcd was restored from does not have the steps' compactions.
         return replace(result, message=message)

@@ -80,14 +80,48 @@ def test_on_a_full_etcd_it_names_the_rescue_first(monkeypatch, said, command, st
     assert said().startswith(note) is (state == "NOSPACE")
 
 
-def test_a_deleted_key_ends_the_steps_and_the_result_counts_them(stage):
+@pytest.mark.parametrize(
+    "change",
+    [
+        pytest.param(lambda stage: stage.announce(0), id="an API server's first round"),
+        pytest.param(lambda stage: stage.announce(stage.compacted), id="a later round"),
+        pytest.param(lambda stage: stage.world.keys.pop(COMPACT_REV_KEY), id="a deleted key"),
+    ],
+)
+def test_a_change_of_the_key_does_not_end_the_steps(stage, change):
     stage.announce(0)
-    after_two_steps(stage, lambda: stage.world.keys.pop(COMPACT_REV_KEY))
+    after_two_steps(stage, lambda: change(stage))
+    result = compact(stage)
+    assert (result.exit_code, result.reason) == (0, "won")
+    assert result.revision == stage.compacted == stage.goal
+
+
+def test_a_round_during_the_scan_before_the_first_step_does_not_end_the_steps(stage, monkeypatch):
+    async def scan(*_):
+        stage.announce(0)
+        return stage.values
+
+    monkeypatch.setattr(CompactionMeter, "read_neighbor_values", scan)
+    assert (compact(stage).reason, stage.compacted) == ("won", stage.goal)
+
+
+def test_the_last_step_does_not_take_the_key_back_behind_another_compactor(stage):
+    def compact_further():
+        stage.announce(stage.goal + 1)
+        stage.compacted = stage.goal + 1
+
+    after_two_steps(stage, compact_further)
     result = compact(stage)
     assert (result.exit_code, result.reason, len(stage.compactions)) == (0, "lost", 2)
-    assert result.revision == stage.compacted
-    assert "nothing more was compacted" in result.message
-    assert result.message.endswith("Run this again.")
+    assert stage.announced == stage.goal + 1
+
+
+def test_a_round_that_is_lost_at_the_last_moment_says_how_far_the_steps_came(stage):
+    stage.before("election", lambda: stage.announce(0))
+    result = compact(stage)
+    assert (result.exit_code, result.reason, result.revision) == (0, "lost", stage.compacted)
+    assert 0 < stage.compacted < stage.goal
+    assert result.message.endswith("nothing more was compacted. Run this again for the rest.")
 
 
 def test_a_restore_ends_the_steps(stage):
@@ -95,6 +129,15 @@ def test_a_restore_ends_the_steps(stage):
     result = compact(stage)
     assert (result.exit_code, result.reason, result.revision) == (1, "restored", 0)
     assert len(stage.compactions) == 2
+
+
+def test_the_key_of_a_restored_etcd_is_left_as_it_is(stage):
+    def restore():
+        stage.world.revision = stage.goal - 100
+        stage.announce(5)
+
+    after_two_steps(stage, restore)
+    assert (compact(stage).reason, stage.announced) == ("restored", 5)
 
 
 def test_a_compaction_without_the_election_ends_the_steps(stage):
