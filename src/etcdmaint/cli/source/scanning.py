@@ -239,7 +239,11 @@ def show_scan_progress(progress: ScanProgress, what: str = "") -> AbstractAsyncC
 
     def line() -> str:
         seconds = time.monotonic() - started_at
-        total = "" if progress.expected_keys is None else f" of about {progress.expected_keys}"
+        # The keys are counted at the newest revision. An older one can have many more, as before a purge.
+        is_total_known = (
+            progress.expected_keys is not None and progress.keys <= progress.expected_keys
+        )
+        total = f" of about {progress.expected_keys}" if is_total_known else ""
         text = f"{what}{progress.keys}{total} keys, {format_size(progress.bytes)}"
         if progress.waiting_for:
             return f"{text}; waiting for {progress.waiting_for}"

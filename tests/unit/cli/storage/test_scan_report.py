@@ -183,12 +183,15 @@ def test_a_compressed_value_is_near_the_limit_by_its_uncompressed_size(etcd, etc
     assert re.search(r"UNCOMPRESSED SIZE\n\S+/large .* 1\.3Mi", etcdmaint("storage", "scan").out)
 
 
-@pytest.mark.parametrize("keys", [0, 2, 1000])
-def test_the_progress_gives_the_work_and_no_time(monkeypatch, keys):
+@pytest.mark.parametrize(
+    ("keys", "total"),
+    [(0, " of about 2000"), (2, " of about 2000"), (2000, " of about 2000"), (5000, "")],
+)
+def test_the_progress_gives_the_work_and_no_time(monkeypatch, keys, total):
     """The keys that were read say nothing of the sizes of the others."""
     lines = []
     monkeypatch.setattr(
         console, "ProgressLine", lambda line: Mock(shown=lambda: lines.append(line()))
     )
     show_scan_progress(ScanProgress(keys=keys, bytes=2 << 20, expected_keys=2000))
-    assert re.fullmatch(rf"{keys} of about 2000 keys, 2Mi, \S+/s", lines[0])
+    assert re.fullmatch(rf"{keys}{total} keys, 2Mi, \S+/s", lines[0])
