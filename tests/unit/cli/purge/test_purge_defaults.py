@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import shlex
 from base64 import b64encode
 from datetime import timedelta
 
@@ -80,7 +81,7 @@ def release(plane, states, folder="secrets/shop", name="web"):
         packed = gzip.compress(json.dumps(record, separators=(",", ":")).encode())
         plane.create(
             f"{folder}/sh.helm.release.v1.{name}.v{number}",
-            labels={"owner": "helm", "name": name, "status": status},
+            labels={"owner": "helm", "name": name, "status": status, "version": str(number)},
             encrypted=state == "encrypted",
             data={"release": b64encode(b64encode(packed)).decode()},
         )
@@ -142,12 +143,13 @@ def test_no_advice_leads_past_the_guard_of_a_release(plane):
     assert told["notDisposable"][0]["reason"] == "NoneDeployed"
 
 
-def test_a_flood_of_failed_revisions_has_a_way_out(plane):
-    release(plane, "deployed failed failed")
+def test_a_flood_of_failed_revisions_has_a_way_out_that_keeps_the_newest(plane):
+    release(plane, "deployed failed failed failed")
     said = purge(plane, "secrets -n shop --disposable --dry-run").out
     (selector,) = (each for each in said.split() if each.startswith("--selector="))
-    purge(plane, f"secrets -n shop {selector.replace('RELEASE', 'web')}")
-    assert revisions_left(plane) == {1}
+    (flag,) = shlex.split(selector.replace("RELEASE", "web").replace("NEWEST", "4"))
+    purge(plane, f"secrets -n shop {flag}")
+    assert revisions_left(plane) == {1, 4}
 
 
 def ago(hours):
