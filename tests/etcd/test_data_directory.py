@@ -1,10 +1,15 @@
 """`diagnose --file` on a member's data directory. etcd itself decides whether it can start on each."""
 
+import math
 import shutil
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from etcdmaint.errors import InvalidInput
+from etcdmaint.etcd.snapshot.backups import open_backup
+from etcdmaint.etcd.snapshot.wal import bytes_up_to
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.processes import wait_until
 from tests.sampling import soak
@@ -84,6 +89,12 @@ def torn_last_entry(directory, _):
     overwrite(directory, lambda log: log.index(b"order 049") + 100, bytes(8192))
 
 
+def torn_entry_that_was_never_applied(directory, _):
+    (segment,) = directory.glob("wal/*.wal")
+    beginning = (8192).to_bytes(8, "little") + b"\x08\x02\x10\x05"
+    overwrite(directory, lambda _: bytes_up_to(segment, math.inf), beginning)
+
+
 def lost_first_segment(directory, _):
     (segment,) = directory.glob("wal/*.wal")
     segment.rename(segment.with_name(f"{1:016x}-{999:016x}.wal"))
@@ -96,7 +107,8 @@ def lost_first_segment(directory, _):
         (changed_entry, "DAMAGED", "has a damaged record at byte"),
         (lost_first_segment, "DAMAGED", "is missing"),
         (sent_database, "CHECKED", "replaces this one at the next start"),
-        (torn_last_entry, "CHECKED", "no fault was found"),
+        (torn_last_entry, "AT RISK", "ends 1 entry before the database"),
+        (torn_entry_that_was_never_applied, "CHECKED", "no fault was found"),
     ],
 )
 def test_it_is_called_damaged_only_if_etcd_does_not_start(
@@ -105,7 +117,7 @@ def test_it_is_called_damaged_only_if_etcd_does_not_start(
     harm(directory, stopped)
     diagnosis = examine(directory.parent, code=10 if state == "DAMAGED" else 0)
     assert (diagnosis.state, words in diagnosis.screen) == (state, True), diagnosis.screen
-    assert starts(stopped.member) is (state == "CHECKED")
+    assert starts(stopped.member) is (state != "DAMAGED")
 
 
 def test_it_says_what_was_checked_and_lists_the_members(stopped, directory, examine):
@@ -129,6 +141,17 @@ def test_a_missing_log_is_no_all_clear(directory, examine):
     shutil.rmtree(directory / "wal")
     diagnosis = examine(directory / "snap/db")
     assert (diagnosis.state, "Unless --wal-dir" in diagnosis.screen) == ("AT RISK", True)
+
+
+@pytest.mark.parametrize(
+    ("harm", "cause"),
+    [(Path.unlink, "snap/db is missing"), (lambda db: db.write_bytes(b""), "db is no database")],
+    ids=["missing", "empty"],
+)
+def test_a_lost_database_leads_to_the_steps_in_the_manual(directory, harm, cause):
+    harm(directory / "snap/db")
+    with pytest.raises(InvalidInput, match=f"{cause}.* See .*#a-member-that-has-lost-its-data"):
+        open_backup(directory.parent)
 
 
 def test_a_member_whose_log_is_elsewhere_is_not_sent_to_a_restore(

@@ -1,5 +1,6 @@
 """Steps that a person carries out by hand. Each scene ends with an etcd that works."""
 
+import os
 import re
 import resource
 import shutil
@@ -13,6 +14,7 @@ import pytest
 
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayRecord, markers_prefix, records_prefix
+from etcdmaint.etcd.snapshot.wal import bytes_up_to
 from etcdmaint.health import compacted as _compacted
 from etcdmaint.health import versions
 from tests.controlplane import build
@@ -63,6 +65,17 @@ def damage_log(scene, member):
     assert scene.diagnose(at=[f"--file={member.data_dir}"]) == "DAMAGED"
 
 
+def damage_database(scene, member):
+    for _ in range(20):
+        member.gateway.put(b"/mill/later", b"is damaged" * 200)
+    member.stop()
+    content = bytearray(member.db_file.read_bytes())
+    for page in {each.start() // 4096 for each in re.finditer(b"is damaged", content)}:
+        content[page * 4096 : (page + 1) * 4096] = bytes(4096)
+    member.db_file.write_bytes(content)
+    assert scene.diagnose(at=[f"--file={member.data_dir}"]) == "DAMAGED"
+
+
 def test_a_member_that_was_removed_is_brought_back(start):
     scene = start(size=3)
     *others, gone = scene.cluster.members
@@ -90,6 +103,45 @@ def test_a_member_with_a_damaged_log_is_replaced(start):
     damage_log(scene, member := scene.cluster.members[2])
     scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
     scene.add_again(member)
+    scene.assert_works()
+
+
+def test_a_member_whose_log_has_lost_its_end_is_replaced(start):
+    scene = start(size=3)
+    # A new leader would send the lost entries again. Only the one that has counted them makes it panic.
+    leader = scene.cluster.leader()
+    member = next(each for each in scene.cluster.members[1:] if each is not leader)
+    for _ in range(20):
+        member.gateway.put(b"/mill/later", b"x" * 2000)
+    applied = member.status().raft_applied_index
+    member.stop()
+    (segment,) = member.data_dir.glob("member/wal/*.wal")
+    os.truncate(segment, bytes_up_to(segment, applied - 10))
+    assert scene.diagnose(at=[f"--file={member.data_dir}"]) == "AT RISK"
+    scene.step("If it exits with `tocommit")
+    member.server.start()
+    wait_until(lambda: not member.server.running, "it exits", 60)
+    assert "is out of range [lastIndex" in member.server.log_text()
+    scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
+    scene.add_again(member)
+    scene.assert_works()
+
+
+def test_a_member_with_a_damaged_database_is_replaced(start):
+    scene = start(size=3)
+    damage_database(scene, member := scene.cluster.members[2])
+    scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
+    scene.add_again(member)
+    scene.assert_works()
+
+
+def test_the_only_member_with_a_damaged_database_is_restored(start, tmp_path):
+    scene = start()
+    intact = save(scene, tmp_path / "intact")
+    damage_database(scene, scene.first)
+    assert "--skip-hash-check" not in scene.text
+    flags = scene.step("Restore the newest intact backup.* (--bump-revision=.*) && chown")[1]
+    restore(scene.first, intact, *flags.split())
     scene.assert_works()
 
 

@@ -54,7 +54,7 @@ class Difference:
         if self.reason == MIXED_CLUSTERS:
             return "Give only the endpoints of one cluster."
         save = "Save a snapshot of each member"
-        again = "again with an empty data directory."
+        again = "again with an empty data directory and --initial-cluster-state=existing."
         if self.reason == SPLIT_CLUSTER or not self.member_ids:
             return f"{save}, decide which has the right data, stop the others and add them {again}"
         remove = ", ".join(f"`{removal(each)}`" for each in self.member_ids)

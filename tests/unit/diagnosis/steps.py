@@ -110,6 +110,11 @@ STEPS = {
     "files._KEEP": [only_member("Keep a copy")],
     "files._COMPARE": [majority("each member's directory")],
     "files._RESTORE": [only_member("--skip-hash-check")],
+    "files._RESTORE_BACKUP": [
+        Followed("test_the_only_member_with_a_damaged_database_is_restored", "intact backup")
+    ],
+    "files._TRY_TO_START": [Followed("test_a_member_whose_log_has_lost_its_end_is_replaced", "tocommit")],
+    "files.damaged_database_findings": [only_member("another backup")],
     "files._FIND_LOG": [Followed("test_a_member_whose_log_is_elsewhere_is_not_sent_to_a_restore")],
     "files._LOG_IS_LOST": [WARNING],
     "files._ways_out": [Followed("test_a_member_with_a_damaged_log_is_replaced", "member remove")],
@@ -140,7 +145,7 @@ STEPS = {
     "member_return.IF_IT_DOES_NOT_STAY_UP": [LOOK],
     "damage._CHANGE_NOTHING": [WARNING],
     "damage.damage_findings": [
-        DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"), only_member("another backup"),
+        DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"),
     ],
     "connection_failure.connection_failure_finding": [
         anew("only the endpoints of one"), STOPPED, only_member("does not start"),

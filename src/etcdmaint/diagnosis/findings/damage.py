@@ -1,7 +1,7 @@
-"""Reports that etcd's data is damaged: members disagree about it, or a file is broken. Does no I/O.
+"""Reports that etcd's members disagree about its data. Does no I/O.
 
 The usual maintenance can make this worse, because a compaction or a defragmentation may destroy the only good
-copy. So the advice for a running etcd begins with changing nothing, and then replaces the member that differs.
+copy. So the advice begins with changing nothing, and then replaces the member that differs.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _CHANGE_NOTHING = AdviceStep(
 
 
 def damage_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
-    """Yield the findings that the members' data differ, that CORRUPT is armed, or that a file is damaged."""
+    """Yield the findings that the members' data differ, or that CORRUPT is armed."""
     for difference in facts.differences:
         compare_again = AdviceStep(
             "Compare the members again:",
@@ -53,7 +53,8 @@ def damage_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
                 _CHANGE_NOTHING,
                 AdviceStep(
                     f"Save a snapshot of each member, and run `{hash_command}`. "
-                    f"{condition} differs from the majority, remove it and add it again empty: "
+                    f"{condition} differs from the majority, remove it and add it again empty, with "
+                    "--initial-cluster-state=existing: "
                     "https://etcd.io/docs/v3.6/op-guide/data_corruption/"
                 ),
                 AdviceStep(
@@ -62,9 +63,3 @@ def damage_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
                 ),
             ),
         )
-    if facts.file_fault:
-        step = AdviceStep(
-            "Do not restore it while there is an intact one: take another backup, or the database of "
-            "another member."
-        )
-        yield Finding(FindingLevel.DAMAGED, f"{facts.file_fault}.", steps=(step,))

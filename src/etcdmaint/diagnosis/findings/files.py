@@ -35,6 +35,20 @@ _RESTORE = AdviceStep(
     "--wal-dir:",
     offline_commands.RESTORE,
 )
+_RESTORE_BACKUP = AdviceStep(
+    "Restore the newest intact backup. Later writes are lost. NAME and PEER_URL are the member's. Run this "
+    "as root, and start the member on NEW_DIR, without --wal-dir:",
+    offline_commands.RESTORE,
+)
+# etcd applies an entry while it writes it to the log. So a crash can leave the database ahead without harm:
+# the member has not confirmed that entry, and the leader sends it again. If the disk has lost confirmed
+# entries, the member panics at the leader's next heartbeat. An only member reuses their indexes for new
+# requests, takes those for applied, and never answers them. The files do not show which case it is.
+_TRY_TO_START = AdviceStep(
+    "Start the member as usual, unless you have tried that. If it takes writes, you are done. If it exits "
+    "with `tocommit … is out of range`, hangs, or lets writes time out, stop it and go on.",
+    role=StepPurpose.PREPARATION,
+)
 _FIND_LOG = AdviceStep(
     "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If its log is there, this is no "
     "fault: start the member as usual.",
@@ -45,6 +59,22 @@ _LOG_IS_LOST = AdviceStep(
     "`diagnose -o wide` has the ways out.",
     role=StepPurpose.ALTERNATIVE,
 )
+
+
+def damaged_database_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
+    """Report damaged pages. A backup gives way to another one, and a member is replaced or restored."""
+    if not facts.file_fault:
+        return
+    if facts.file and facts.file.in_directory:
+        steps: tuple[AdviceStep, ...] = (_KEEP, *_ways_out(facts, facts.file))
+    else:
+        steps = (
+            AdviceStep(
+                "Do not restore it while there is an intact one: take another backup. If it is a member's own "
+                "file, give that member's data directory to `diagnose --file`."
+            ),
+        )
+    yield Finding(FindingLevel.DAMAGED, f"{facts.file_fault}.", steps=steps)
 
 
 def cannot_start_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
@@ -79,7 +109,7 @@ def cannot_start_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
 def _ways_out(facts: DiagnosisFacts, files: MemberFiles) -> tuple[AdviceStep, ...]:
     """Return the remedies for a member that cannot start: a restore if it is alone, else its replacement."""
     if len(files.members) == 1:
-        return (_RESTORE,)
+        return (_RESTORE_BACKUP if facts.file_fault else _RESTORE,)
     member_id = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
     remove = facts.command_builder.etcdctl("member", "remove", member_id)
     replace_member = AdviceStep(
@@ -121,6 +151,14 @@ def intact_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
                     effect=StepEffect.SETS_FLAG,
                 ),
             ),
+        )
+    elif files.entries_missing_in_log and not facts.file_fault:
+        entries = format_count(files.entries_missing_in_log, "entry", "entries")
+        yield Finding(
+            FindingLevel.AT_RISK,
+            f"the write-ahead log in member/wal ends {entries} before the database. The disk may have lost "
+            "writes, as in a power cut.",
+            steps=(_TRY_TO_START, _KEEP, *_ways_out(facts, files)),
         )
     if files.is_behind_raft_snapshot and files.received_snapshot_db:
         yield Finding(

@@ -50,8 +50,9 @@ LOST_MAJORITY_STEPS = (
     ),
     _API_SERVERS,
     AdviceStep(
-        "Last, add the other members again empty. etcdmaint replaces no members: use your installer, or "
-        "`etcdctl member add`. See https://etcd.io/docs/v3.6/op-guide/recovery/",
+        "Last, add the other members again empty, with --initial-cluster-state=existing. etcdmaint replaces "
+        "no members: use your installer, or `etcdctl member add`. "
+        "See https://etcd.io/docs/v3.6/op-guide/recovery/",
         role=StepPurpose.SEQUEL,
     ),
 )

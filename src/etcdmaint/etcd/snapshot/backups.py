@@ -24,7 +24,7 @@ from typing import IO, TYPE_CHECKING
 
 from etcdmaint.errors import DamagedArchive, InvalidInput
 from etcdmaint.etcd.snapshot.bolt import meta_pages
-from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, DatabaseFile
+from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, SEE_LOST_DATABASE, DatabaseFile
 from etcdmaint.etcd.snapshot.ownership import user_name
 from etcdmaint.files import MAX_UNPACKED_BYTES
 
@@ -163,6 +163,12 @@ def _find_in_directory(folder: Path, entry: str | None, limit: int, note: Note) 
     if locations:
         for text in problems:
             note(text)
+    elif not entry and any(folder.glob("**/wal/*.wal")):
+        causes = "; ".join(problems[:_MAX_LISTED]) or "snap/db is missing"
+        raise InvalidInput(
+            FILE_FLAG,
+            f"{folder} has a write-ahead log, but no usable database: {causes}. {SEE_LOST_DATABASE}",
+        )
     chosen = _choose_database(str(folder), list(locations), entry, problems, damaged=damaged)
     return locations[chosen]
 

@@ -59,6 +59,15 @@ class MemberFiles:
         """Whether the database is older than the newest raft snapshot, so that the log may not fill the gap."""
         return self.applied_index < self.raft_snapshot_index
 
+    @property
+    def entries_missing_in_log(self) -> int:
+        """How many entries the database has applied beyond the end of an intact write-ahead log."""
+        if self.wal is None or self.wal.fault:
+            return 0
+        # A member that has just taken the leader's snapshot has no entry at that index.
+        end = max(self.wal.last_index, *self.wal.snapshot_indexes, 0)
+        return max(self.applied_index - end, 0)
+
 
 def read_member_files(database: DatabaseFile) -> MemberFiles:
     """Read what the database and the files next to it say about the member. Damaged entries are left out.

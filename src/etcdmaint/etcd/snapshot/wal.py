@@ -55,11 +55,12 @@ _SECTOR_BYTES = 512
 class WriteAheadLog:
     """What was read up to the first `fault`, which is "" for a log that etcd accepts.
 
-    `commit_index` is the last raft index that is known to be committed.
+    `last_index` is the raft index of the last entry, and `commit_index` the last that is known to be committed.
     `snapshot_indexes` has those of raft's snapshots.
     """
 
     member_id: int = 0
+    last_index: int = 0
     commit_index: int = 0
     snapshot_indexes: set[int] = field(default_factory=set)
     fault: str = ""
@@ -147,6 +148,7 @@ def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, is_last_segment: 
     """Record in `log` what a segment has, and return the CRC at its end."""
     end = 0
     size = path.stat().st_size
+    entry = b""
     state = b""
     with path.open("rb") as file:
         while header := int.from_bytes(file.read(_FRAME_HEADER_BYTES), "little"):
@@ -167,12 +169,15 @@ def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, is_last_segment: 
                 if not is_unfinished:
                     log.fault = f"{path.name} has a damaged record at byte {begin}"
                 break
-            if kind == _STATE:
+            if kind == _ENTRY:
+                entry = data
+            elif kind == _STATE:
                 state = data
             elif kind == _METADATA:
                 log.member_id = _numbers(data).get(_METADATA_MEMBER_ID, 0)
             elif kind == _SNAPSHOT:
                 log.snapshot_indexes.add(_numbers(data).get(_SNAPSHOT_INDEX, 0))
+    log.last_index = _numbers(entry).get(_ENTRY_INDEX, log.last_index)
     log.commit_index = _numbers(state).get(_STATE_COMMIT_INDEX, log.commit_index)
     return crc
 
