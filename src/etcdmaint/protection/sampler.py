@@ -2,7 +2,7 @@
 
 Protection samples etcd all the time, so a sample has to be cheap. Every member reports the alarms of all, and
 all grow alike, so most samples ask only the fullest voter. All members are asked at least in every eighth
-sample, and whenever that voter fails to answer or shows an alarm.
+sample, and whenever the member list changes, or that voter fails to answer or shows an alarm.
 
 An old etcd does not report its quota in Status. The quota then comes from /metrics, or from what the user has
 stated. A stated quota or volume size can be wrong, so it is ignored once the samples contradict it.
@@ -143,7 +143,8 @@ class ClusterSampler:
         fullest = self.sizes.get(self._fullest_id)
         needs_quota = bool(self.alarms) or (fullest is not None and fullest.quota == UNKNOWN_QUOTA)
         caller_wants_all = not urgent if self._absent_since else everyone
-        are_all_due = self._sample_count % _ASK_ALL_EVERY_SAMPLES == 0
+        have_members_changed = cluster.members != self.observation.members
+        are_all_due = have_members_changed or self._sample_count % _ASK_ALL_EVERY_SAMPLES == 0
         is_one_enough = fullest and not (needs_quota or caller_wants_all or are_all_due)
         if is_one_enough and (status := await self._ask_fullest(cluster, target)):
             return status

@@ -260,6 +260,18 @@ async def test_a_member_that_stays_down_ends_the_promise_of_a_rescue(monkeypatch
     assert reasons == [*11 * ["Protected"], "MemberUnreachable", "Protected"]
 
 
+async def test_a_promoted_learner_is_no_obstacle_at_the_next_sample(monkeypatch):
+    one, _ = rescuer(monkeypatch, FakeClock(stepped=True))
+    reasons = []
+    for is_learner in False, True, True, False:
+        cluster = cluster_of(using(10, 1), using(10, 2), using(10, 3, is_learner=is_learner))
+        *voters, third = cluster.members
+        cluster.members = (*voters, replace(third, is_learner=is_learner))
+        await one.step(cluster, TARGET, AllowedActions(rescue=True))
+        reasons.append(one.condition.reason)
+    assert reasons == ["Protected", "Learner", "Learner", "Protected"]
+
+
 async def test_no_promise_is_made_beside_a_member_that_was_never_seen(monkeypatch):
     one, _ = rescuer(monkeypatch, FakeClock(stepped=True))
     cluster = cluster_of(*(using(10, member_id) for member_id in (1, 2, 3)))
