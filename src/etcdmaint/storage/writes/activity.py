@@ -107,6 +107,7 @@ class WriteActivity:
         self._since = clock.monotonic()
         self._stopped_at = math.inf
         self._interrupted_at = math.inf
+        self._missed_before_first_change = 0.0  # Seconds.
         self.last = 0
         """The newest revision that was counted or skipped, or 0 until the first change is counted."""
         self._remembered_keys = 0
@@ -135,12 +136,11 @@ class WriteActivity:
 
     def resume(self) -> None:
         """Note that etcd has confirmed a watch."""
+        # The next change shows how many revisions were missed, but only if one was counted before it.
+        if not self.last:
+            self._missed_before_first_change += self._interrupted_seconds
         self.fault = ""
         self._interrupted_at = math.inf
-        # The next change shows how many revisions were missed, but only if one was counted before it.
-        # Otherwise the time without a watch would pass for a time without writes.
-        if not self.last:
-            self.fade(0)
 
     @property
     def _interrupted_seconds(self) -> float:
@@ -150,11 +150,16 @@ class WriteActivity:
     def share_seen(self) -> float:
         """How much of what was written has been seen, from 0 to 1.
 
-        During an interruption, no revisions tell what is missed. The writes are then taken to go on as before.
+        Where no gap in the revisions tells what an interruption has hidden, the writes are taken to go on as
+        they were seen. But a few writes in a short time may be a coincidence: one of 20 kB in 50 ms is no
+        400 kB a second. So n revisions are taken for at most n times as many.
         """
         if not self._written_revisions:
             return 1.0
-        share_of_time = 1 - self._interrupted_seconds / max(self.seconds, 0.001)
+        missed_seconds = self._missed_before_first_change + self._interrupted_seconds
+        share_of_time = max(
+            1 - missed_seconds / max(self.seconds, 0.001), 1 / max(self.seen_revisions, 1)
+        )
         return share_of_time * self.seen_revisions / self._written_revisions
 
     @property
@@ -231,6 +236,7 @@ class WriteActivity:
         self._since = self._counted_until - kept_share * self.seconds
         if self._interrupted_seconds:
             self._interrupted_at = self._counted_until - kept_share * self._interrupted_seconds
+        self._missed_before_first_change *= kept_share
         self.seen_revisions *= kept_share
         self._written_revisions *= kept_share
         self.net_new_bytes *= kept_share
@@ -266,6 +272,8 @@ async def follow(
             reader = await source.reader()
             while activity.last < last_revision:
                 async with reader.client.watch(*ALL_KEYS, start_revision=start_revision) as changes:
+                    if not begun:
+                        activity.fade(0)  # The wait for the first watch is no time without writes.
                     begun = True
                     failures = 0
                     activity.resume()

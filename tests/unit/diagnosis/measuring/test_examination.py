@@ -17,6 +17,7 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.survey import Scrape, Survey
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import WriteActivity
+from tests.unit.defrag.pretended import now, timeless
 
 
 async def test_a_slow_member_does_not_lower_the_write_rate(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -70,3 +71,32 @@ async def test_a_slow_member_does_not_lower_the_write_rate(monkeypatch: pytest.M
     assert watch.activity.seconds == 2
     assert watch.activity.writes_per_second == 50
     assert facts.writes_per_second == 50
+
+
+@pytest.mark.parametrize("fault", ["", "connection refused"])
+def test_a_watch_that_is_confirmed_late_still_has_all_its_time(monkeypatch, fault):
+    async def follow(_, activity, *, watching):
+        await asyncio.sleep(4.9)
+        activity.fade(0)
+        watching()
+        await asyncio.sleep(2)
+        watching()  # As after a rest.
+        if fault:
+            activity.interrupt(fault)
+        await asyncio.sleep(60)
+
+    async def watched_seconds():
+        return (await watcher._watch_writes(DiagnosisFacts(members=()), member_id=1)).seconds
+
+    monkeypatch.setattr(write_watch, "follow", follow)
+    monkeypatch.setattr(write_watch, "SystemClock", lambda: Mock(monotonic=now))
+    watcher = WriteWatcher(
+        cluster=Mock(),
+        survey=Mock(),
+        report=Mock(),
+        object_reader=ObjectReader(Keyspace()),
+        unknown=[],
+        watching_seconds=5,
+    )
+    assert timeless(watched_seconds()) == pytest.approx(5)
+    assert watcher.unknown == [f"Who writes: {fault}."] * bool(fault)

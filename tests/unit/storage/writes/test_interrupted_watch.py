@@ -64,7 +64,7 @@ async def watched_for_eight_seconds(away, confirms_after=0):
     [
         pytest.param((2, 99), 0.25, "connection reset", id="for good"),
         pytest.param((2, 5.5), 0.5, "", id="for a while"),
-        pytest.param((0.05, 3.5), 1, "", id="before the first write"),
+        pytest.param((0.05, 3.5), 0.5, "", id="before the first write"),
     ],
 )
 async def test_the_time_in_which_a_member_is_away_does_not_lower_the_rate(away, share_seen, fault):
@@ -77,6 +77,12 @@ async def test_the_time_in_which_a_member_is_away_does_not_lower_the_rate(away, 
 async def test_the_wait_for_a_slow_member_to_confirm_the_watch_does_not_lower_the_rate():
     activity = await watched_for_eight_seconds(away=(99, 99), confirms_after=5)
     assert activity.writes_per_second == pytest.approx(RATE, rel=0.06)
+    assert activity.share_seen == 1
+
+
+async def test_one_write_just_before_the_member_goes_away_is_not_taken_for_a_flood():
+    activity = await watched_for_eight_seconds(away=(0.15, 99))
+    assert activity.writes_per_second == pytest.approx(1 / 8)
     assert activity.share_seen == 1
 
 

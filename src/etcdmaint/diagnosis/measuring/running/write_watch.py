@@ -174,10 +174,19 @@ class WriteWatcher:
     async def _watch_writes(self, facts: DiagnosisFacts, member_id: int) -> WriteActivity:
         """Watch the writes for `watching_seconds`. A failure is listed as unknown, and the rest is kept."""
         activity = TurnoverActivity(SystemClock(), self.object_reader)
+        limit = asyncio.timeout(self.watching_seconds)
+
+        def count_from_first_watch() -> None:
+            # A slow member may confirm the watch late. A short rest of the time would give a random rate.
+            if not limit.expired():
+                seconds_left = self.watching_seconds - activity.seconds
+                limit.reschedule(asyncio.get_running_loop().time() + seconds_left)
+
         try:
+            source = _OneMember(self.cluster, self.cluster.client(member_id))
             with suppress(TimeoutError):
-                async with asyncio.timeout(self.watching_seconds):
-                    await follow(_OneMember(self.cluster, self.cluster.client(member_id)), activity)
+                async with limit:
+                    await follow(source, activity, watching=count_from_first_watch)
         except EtcdmaintError as error:
             activity.interrupt(str(error))
             if facts.quorum_read_succeeded:
