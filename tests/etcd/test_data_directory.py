@@ -144,13 +144,19 @@ def test_a_missing_log_is_no_all_clear(directory, examine):
 
 
 @pytest.mark.parametrize(
-    ("harm", "cause"),
-    [(Path.unlink, "snap/db is missing"), (lambda db: db.write_bytes(b""), "db is no database")],
-    ids=["missing", "empty"],
+    "harm", [Path.unlink, lambda db: db.write_bytes(b"")], ids=["missing", "empty"]
 )
-def test_a_lost_database_leads_to_the_steps_in_the_manual(directory, harm, cause):
+def test_a_lost_database_leads_to_the_steps_in_the_manual(directory, harm):
     harm(directory / "snap/db")
-    with pytest.raises(InvalidInput, match=f"{cause}.* See .*#a-member-that-has-lost-its-data"):
+    with pytest.raises(
+        InvalidInput, match=r"missing or empty. See .*#a-member-that-has-lost-its-data"
+    ):
+        open_backup(directory.parent)
+
+
+def test_a_database_behind_a_link_to_another_disk_is_not_called_missing(directory, tmp_path):
+    (directory / "snap").symlink_to(shutil.move(directory / "snap", tmp_path / "other-disk"))
+    with pytest.raises(InvalidInput, match="contains no database or snapshot"):
         open_backup(directory.parent)
 
 

@@ -118,10 +118,10 @@ def test_a_member_whose_log_has_lost_its_end_is_replaced(start):
     (segment,) = member.data_dir.glob("member/wal/*.wal")
     os.truncate(segment, bytes_up_to(segment, applied - 10))
     assert scene.diagnose(at=[f"--file={member.data_dir}"]) == "AT RISK"
-    scene.step("If it exits with `tocommit")
     member.server.start()
     wait_until(lambda: not member.server.running, "it exits", 60)
     assert "is out of range [lastIndex" in member.server.log_text()
+    scene.step("Keep this member stopped, and start the others")
     scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
     scene.add_again(member)
     scene.assert_works()
@@ -155,7 +155,7 @@ def test_the_only_member_is_restored_from_its_database_or_an_intact_backup(start
     damage_log(scene, scene.first)
     scene.step("Keep a copy of this directory")
     kept = shutil.copy(scene.first.db_file, tmp_path / "kept")
-    restore(scene.first, kept, scene.step("Restore the newest backup.* (--skip-hash-check)")[1])
+    restore(scene.first, kept, scene.step("Restore this database, with (--skip-hash-check)")[1])
     scene.assert_works()
 
     cut.write_bytes(intact.read_bytes()[:-32] + bytes(32))

@@ -113,7 +113,9 @@ STEPS = {
     "files._RESTORE_BACKUP": [
         Followed("test_the_only_member_with_a_damaged_database_is_restored", "intact backup")
     ],
-    "files._TRY_TO_START": [Followed("test_a_member_whose_log_has_lost_its_end_is_replaced", "tocommit")],
+    "files._START_OTHERS": [
+        Followed("test_a_member_whose_log_has_lost_its_end_is_replaced", "start the others")
+    ],
     "files.damaged_database_findings": [only_member("another backup")],
     "files._FIND_LOG": [Followed("test_a_member_whose_log_is_elsewhere_is_not_sent_to_a_restore")],
     "files._LOG_IS_LOST": [WARNING],

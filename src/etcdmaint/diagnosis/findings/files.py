@@ -30,8 +30,8 @@ _COMPARE = AdviceStep(
     role=StepPurpose.ALTERNATIVE,
 )
 _RESTORE = AdviceStep(
-    "Restore the newest backup, or this database with --skip-hash-check after FILE. Later writes are lost. "
-    "NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR, without "
+    "Restore this database, with --skip-hash-check after FILE, or a backup that is newer. Later writes are "
+    "lost. NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR, without "
     "--wal-dir:",
     offline_commands.RESTORE,
 )
@@ -40,13 +40,9 @@ _RESTORE_BACKUP = AdviceStep(
     "as root, and start the member on NEW_DIR, without --wal-dir:",
     offline_commands.RESTORE,
 )
-# etcd applies an entry while it writes it to the log. So a crash can leave the database ahead without harm:
-# the member has not confirmed that entry, and the leader sends it again. If the disk has lost confirmed
-# entries, the member panics at the leader's next heartbeat. An only member reuses their indexes for new
-# requests, takes those for applied, and never answers them. The files do not show which case it is.
-_TRY_TO_START = AdviceStep(
-    "Start the member as usual, unless you have tried that. If it takes writes, you are done. If it exits "
-    "with `tocommit … is out of range`, hangs, or lets writes time out, stop it and go on.",
+_START_OTHERS = AdviceStep(
+    "Keep this member stopped, and start the others. With a member that lags, it could form a majority that "
+    "lacks its lost entries, and the members' data would then differ.",
     role=StepPurpose.PREPARATION,
 )
 _FIND_LOG = AdviceStep(
@@ -108,8 +104,9 @@ def cannot_start_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
 
 def _ways_out(facts: DiagnosisFacts, files: MemberFiles) -> tuple[AdviceStep, ...]:
     """Return the remedies for a member that cannot start: a restore if it is alone, else its replacement."""
+    restore = _RESTORE_BACKUP if facts.file_fault else _RESTORE
     if len(files.members) == 1:
-        return (_RESTORE_BACKUP if facts.file_fault else _RESTORE,)
+        return (restore,)
     member_id = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
     remove = facts.command_builder.etcdctl("member", "remove", member_id)
     replace_member = AdviceStep(
@@ -117,7 +114,11 @@ def _ways_out(facts: DiagnosisFacts, files: MemberFiles) -> tuple[AdviceStep, ..
         f"member again, and {_REJOIN}",
         effect=StepEffect.SETS_FLAG,
     )
-    return replace_member, _COMPARE, *lost_majority_steps(facts)
+    ways = [replace_member]
+    if not files.members:  # Damage has taken their list.
+        text = f"If it is the only member: {restore.text}"
+        ways.append(replace(restore, text=text, role=StepPurpose.ALTERNATIVE))
+    return *ways, _COMPARE, *lost_majority_steps(facts)
 
 
 def intact_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
@@ -153,13 +154,7 @@ def intact_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
             ),
         )
     elif files.entries_missing_in_log and not facts.file_fault:
-        entries = format_count(files.entries_missing_in_log, "entry", "entries")
-        yield Finding(
-            FindingLevel.AT_RISK,
-            f"the write-ahead log in member/wal ends {entries} before the database. The disk may have lost "
-            "writes, as in a power cut.",
-            steps=(_TRY_TO_START, _KEEP, *_ways_out(facts, files)),
-        )
+        yield _short_log_finding(facts, files)
     if files.is_behind_raft_snapshot and files.received_snapshot_db:
         yield Finding(
             FindingLevel.CHECKED,
@@ -167,6 +162,25 @@ def intact_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:
             f"which replaces this one at the "
             "next start. It was not checked: choose it with --file-entry.",
         )
+
+
+def _short_log_finding(facts: DiagnosisFacts, files: MemberFiles) -> Finding:
+    """Report a write-ahead log that ends before the database.
+
+    etcd applies an entry while it writes it to the log, so a crash alone can leave the database ahead. The
+    leader then sends that entry again. But if the disk has lost entries that the member had confirmed, it
+    panics at the leader's next heartbeat. Or their indexes are used again for new requests, which it takes for
+    applied and skips: an only member then lets writes time out, and one of several has other data than the rest.
+    The files do not show which case it is, so the steps are those that are safe in each.
+    """
+    entries = format_count(files.entries_missing_in_log, "entry", "entries")
+    start_others = [_START_OTHERS] if len(files.members) > 1 else []
+    return Finding(
+        FindingLevel.AT_RISK,
+        f"the write-ahead log in member/wal ends {entries} before the database. The disk may have lost "
+        "writes, as in a power cut.",
+        steps=(_FIND_LOG, *start_others, _KEEP, *_ways_out(facts, files)),
+    )
 
 
 def wrong_owner_finding(wrong: WrongOwner) -> Finding:

@@ -26,7 +26,7 @@ from etcdmaint.errors import DamagedArchive, InvalidInput
 from etcdmaint.etcd.snapshot.bolt import meta_pages
 from etcdmaint.etcd.snapshot.database_file import FILE_FLAG, SEE_LOST_DATABASE, DatabaseFile
 from etcdmaint.etcd.snapshot.ownership import user_name
-from etcdmaint.files import MAX_UNPACKED_BYTES
+from etcdmaint.files import MAX_UNPACKED_BYTES, file_mode
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.snapshot.archives import ArchiveSearch
@@ -163,14 +163,20 @@ def _find_in_directory(folder: Path, entry: str | None, limit: int, note: Note) 
     if locations:
         for text in problems:
             note(text)
-    elif not entry and any(folder.glob("**/wal/*.wal")):
-        causes = "; ".join(problems[:_MAX_LISTED]) or "snap/db is missing"
+    elif not (entry or damaged) and _has_lost_its_database(folder):
         raise InvalidInput(
             FILE_FLAG,
-            f"{folder} has a write-ahead log, but no usable database: {causes}. {SEE_LOST_DATABASE}",
+            f"{folder} has a write-ahead log, but member/snap/db is missing or empty. {SEE_LOST_DATABASE}",
         )
     chosen = _choose_database(str(folder), list(locations), entry, problems, damaged=damaged)
     return locations[chosen]
+
+
+def _has_lost_its_database(folder: Path) -> bool:
+    """Whether this is a member's data directory with only a write-ahead log. Raises OSError."""
+    database = folder / "member/snap/db"
+    has_log = any(folder.glob("member/wal/*.wal"))
+    return has_log and not (file_mode(database) and database.stat().st_size)
 
 
 def _why_no_database(path: Path, size: int, search: ArchiveSearch) -> list[str]:

@@ -32,7 +32,8 @@ def test_a_log_that_ends_before_the_database_is_no_all_clear(members, way_out):
     (finding,) = intact_directory_findings(facts)
     assert finding.state is FindingLevel.AT_RISK
     assert "ends 40 entries before the database" in finding.summary
-    assert finding.steps[0].text.startswith("Start the member as usual")
+    assert finding.steps[0].text.startswith("Look for --wal-dir")
+    assert ("Keep this member stopped" in advice(finding)) is (members > 1)
     assert way_out in advice(finding)
 
 
@@ -64,3 +65,11 @@ def test_the_damaged_database_of_an_only_member_is_not_offered_for_its_restore()
     (finding,) = damaged_database_findings(facts)
     assert "Restore the newest intact backup" in advice(finding)
     assert "--skip-hash-check" not in advice(finding)
+
+
+def test_without_the_list_of_members_the_restore_of_an_only_one_comes_before_a_lost_majority():
+    facts = directory(0, WriteAheadLog(member_id=1, last_index=100), "the file ends after 8Ki")
+    (finding,) = damaged_database_findings(facts)
+    assert finding.steps[2].text.startswith(
+        "If it is the only member: Restore the newest intact backup"
+    )
