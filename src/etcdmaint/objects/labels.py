@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from operator import gt, lt
 from typing import Final
 
 from etcdmaint.errors import InvalidInput
@@ -32,9 +33,12 @@ def is_label_value(value: object) -> bool:
 LabelCondition = Callable[[dict[str, str]], bool]
 """Whether an object's labels fulfil one part of a selector."""
 
+# Kubernetes compares labels as integers of 64 bits.
+_NUMBER = re.compile(r"[0-9]{1,18}")
 _CONDITION = re.compile(
     rf"!\s*(?P<absent>{LABEL_NAME_PATTERN})|(?P<name>{LABEL_NAME_PATTERN})"
     rf"(\s*(?P<is>==?|!=)\s*(?P<value>({LABEL_WORD_PATTERN})?)"
+    rf"|\s*(?P<compare>[<>])\s*(?P<bound>{_NUMBER.pattern})"
     rf"|\s+(?P<in>in|notin)\s*\((?P<values>\s*{LABEL_WORD_PATTERN}\s*(,\s*({LABEL_WORD_PATTERN}\s*)?)*)\))?"
 )
 _COMMA_OUTSIDE_A_SET = re.compile(r",(?![^(]*\))")
@@ -49,13 +53,20 @@ def _condition(text: str) -> LabelCondition:
     match = _CONDITION.fullmatch(text.strip())
     if match is None:
         raise InvalidInput(
-            "", f"{quoted(text)} is none of a=b, a!=b, a, !a, a in (b,c) and a notin (b,c)"
+            "",
+            f"{quoted(text)} is none of a=b, a!=b, a<1, a>1, a, !a, a in (b,c) and a notin (b,c)",
         )
     absent = match["absent"]
     name = match["name"]
     operator = match["is"] or match["in"]
     if absent:
         return lambda labels: absent not in labels
+    if match["compare"]:
+        compare = lt if match["compare"] == "<" else gt
+        bound = int(match["bound"])
+        return lambda labels: (
+            bool(_NUMBER.fullmatch(labels.get(name, ""))) and compare(int(labels[name]), bound)
+        )
     if not operator:
         return lambda labels: name in labels
     values = [each.strip() for each in (match["values"] or match["value"]).split(",")]

@@ -60,8 +60,8 @@ def _how_to_select_kept_objects(request: PurgeRequest, count: SelectionCount) ->
         if keeps_most and commonest.reason == ObjectionReason.NOT_SUPERSEDED:
             yield (
                 "To see a Helm release's failed revisions, replace --disposable and any selector with "
-                "--selector='owner=helm,name=RELEASE,status=failed,version!=NEWEST' --dry-run. "
-                "NEWEST is the last revision in `helm history`. Keep it: it may be running."
+                "--selector='owner=helm,name=RELEASE,status=failed,version<NEWEST' --dry-run. "
+                "NEWEST is the number of the last revision in `helm history`. Keep it: it may be running."
             )
     else:
         owned, _ = count.relatives.count_dependents(

@@ -39,6 +39,11 @@ CONFIG_MAPS = Resource("", "v1", "configmaps", "ConfigMap")
         ("a in (b)", {}, False),
         ("a notin (b,c)", {"a": "c"}, False),
         ("a notin (b,c)", {}, True),
+        ("a<10", {"a": "9"}, True),
+        ("a < 10", {"a": "10"}, False),
+        ("a>9", {"a": "10"}, True),
+        ("a<10", {"a": "v9"}, False),
+        ("a<10", {}, False),
         ("a=", {"a": ""}, True),
         ("a", {"a": ""}, True),
         ("! a", {"a": ""}, False),
@@ -54,7 +59,8 @@ def test_a_selector_means_what_it_means_to_kubectl(
 
 @pytest.mark.parametrize(
     "text",
-    ["", "a=b,", "a in (b", "a notin ()", "a!=b c=d", "a!=b;c", "!a=b", "!a>5", "a>5", "a!=b!=c", "!!a"],
+    ["", "a=b,", "a in (b", "a notin ()", "a!=b c=d", "a!=b;c", "!a=b", "!a>5", "a!=b!=c", "!!a",
+     "a<NEWEST", "a<v3", "a<", "a<=5"],
 )  # fmt: skip
 def test_what_is_no_selector_is_refused(text: str) -> None:
     """`a!=b c=d` would be true of nearly every object."""
