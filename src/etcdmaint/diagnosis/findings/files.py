@@ -170,8 +170,8 @@ def _short_log_finding(facts: DiagnosisFacts, files: MemberFiles) -> Finding:
     etcd applies an entry while it writes it to the log, so a crash alone can leave the database ahead. The
     leader then sends that entry again. But if the disk has lost entries that the member had confirmed, it
     panics at the leader's next heartbeat. Or their indexes are used again for new requests, which it takes for
-    applied and skips: an only member then lets writes time out, and one of several has other data than the rest.
-    The files do not show which case it is, so the steps are those that are safe in each.
+    applied and skips: an only member then lets writes time out, and one of several has other data than the
+    rest. The files do not show which case it is, so the steps are those that are safe in each.
     """
     entries = format_count(files.entries_missing_in_log, "entry", "entries")
     start_others = [_START_OTHERS] if len(files.members) > 1 else []
