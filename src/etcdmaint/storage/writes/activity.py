@@ -35,6 +35,8 @@ DELETED: Final = "(deleted)"
 _CPU_SHARE = 0.25
 # A watch may lag for so long before it is ended. Large writes cause shorter lags, and must not be left out.
 _LAG_SECONDS = 10.0
+# Writes that all come within less time are a burst.
+_STEADY_SECONDS = 1.0
 # These limits bound the memory. Further groups are counted together, and further keys only in their group.
 _MAX_GROUPS = 2_000
 _OTHERS: Final = Group(OTHERS_ROW_NAME)
@@ -108,6 +110,8 @@ class WriteActivity:
         self._stopped_at = math.inf
         self._interrupted_at = math.inf
         self._missed_before_first_change = 0.0  # Seconds.
+        self._first_change_at = math.inf
+        self._last_change_at = -math.inf
         self.last = 0
         """The newest revision that was counted or skipped, or 0 until the first change is counted."""
         self._remembered_keys = 0
@@ -150,16 +154,15 @@ class WriteActivity:
     def share_seen(self) -> float:
         """How much of what was written has been seen, from 0 to 1.
 
-        Where no gap in the revisions tells what an interruption has hidden, the writes are taken to go on as
-        they were seen. But a few writes in a short time may be a coincidence: one of 20 kB in 50 ms is no
-        400 kB a second. So n revisions are taken for at most n times as many.
+        Where no gap in the revisions tells what an interruption has hidden, steady writes are taken to go on as
+        they were seen. A burst is not: four writes of 20 kB in 50 ms are no 1.6 MB a second.
         """
         if not self._written_revisions:
             return 1.0
+        share_of_time = 1.0
         missed_seconds = self._missed_before_first_change + self._interrupted_seconds
-        share_of_time = max(
-            1 - missed_seconds / max(self.seconds, 0.001), 1 / max(self.seen_revisions, 1)
-        )
+        if missed_seconds and self._last_change_at - self._first_change_at >= _STEADY_SECONDS:
+            share_of_time -= missed_seconds / self.seconds
         return share_of_time * self.seen_revisions / self._written_revisions
 
     @property
@@ -189,7 +192,10 @@ class WriteActivity:
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these changes, of which deletions have version 0. Raises KmsUnavailable."""
+        now = self.clock.monotonic()
         for entry in entries:
+            self._first_change_at = min(self._first_change_at, now)
+            self._last_change_at = now
             size = len(entry.key) + len(entry.value)
             self._count_revision(entry.mod_revision)
             group_writes = self._writes_of_group(entry)

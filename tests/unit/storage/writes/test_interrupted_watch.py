@@ -80,9 +80,15 @@ async def test_the_wait_for_a_slow_member_to_confirm_the_watch_does_not_lower_th
     assert activity.share_seen == 1
 
 
-async def test_one_write_just_before_the_member_goes_away_is_not_taken_for_a_flood():
-    activity = await watched_for_eight_seconds(away=(0.15, 99))
-    assert activity.writes_per_second == pytest.approx(1 / 8)
+@pytest.mark.parametrize("writes", [1, 4, 16, 400])
+def test_a_burst_before_the_member_goes_away_is_not_taken_for_a_flood(writes):
+    clock = FakeClock()
+    activity = WriteActivity(clock, ObjectReader(Keyspace()))
+    clock.time = 1.5
+    activity.add(KeyValue(b"/app/key", b"x", 2, 1, n + 1) for n in range(writes))
+    activity.interrupt("connection reset")
+    clock.time = 8
+    assert activity.writes_per_second == pytest.approx(writes / 8)
     assert activity.share_seen == 1
 
 
