@@ -65,6 +65,16 @@ def damage_log(scene, member):
     assert scene.diagnose(at=[f"--file={member.data_dir}"]) == "DAMAGED"
 
 
+def shorten_log(scene, member):
+    for number in range(20):
+        member.gateway.put(b"/mill/later", b"write %d" % number)
+    applied = member.status().raft_applied_index
+    member.stop()
+    (segment,) = member.data_dir.glob("member/wal/*.wal")
+    os.truncate(segment, bytes_up_to(segment, applied - 10))
+    assert scene.diagnose(at=[f"--file={member.data_dir}"]) == "AT RISK"
+
+
 def damage_database(scene, member):
     for _ in range(20):
         member.gateway.put(b"/mill/later", b"is damaged" * 200)
@@ -111,19 +121,25 @@ def test_a_member_whose_log_has_lost_its_end_is_replaced(start):
     # A new leader would send the lost entries again. Only the one that has counted them makes it panic.
     leader = scene.cluster.leader()
     member = next(each for each in scene.cluster.members[1:] if each is not leader)
-    for _ in range(20):
-        member.gateway.put(b"/mill/later", b"x" * 2000)
-    applied = member.status().raft_applied_index
-    member.stop()
-    (segment,) = member.data_dir.glob("member/wal/*.wal")
-    os.truncate(segment, bytes_up_to(segment, applied - 10))
-    assert scene.diagnose(at=[f"--file={member.data_dir}"]) == "AT RISK"
+    shorten_log(scene, member)
     member.server.start()
     wait_until(lambda: not member.server.running, "it exits", 60)
     assert "is out of range [lastIndex" in member.server.log_text()
     scene.step("Keep this member stopped, and start the others")
     scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
     scene.add_again(member)
+    scene.assert_works()
+
+
+def test_the_newest_database_is_restored_although_its_log_is_short(start, tmp_path):
+    scene = start(size=2)
+    member, lost = scene.cluster.members
+    shorten_log(scene, member)
+    lost.kill()
+    kept = shutil.copy(member.db_file, tmp_path / "kept")
+    restore(member, kept, scene.step("If this one is the newest.* (--skip-hash-check)")[1])
+    scene.add_again(lost)
+    assert lost.gateway.get_value(b"/mill/later") == b"write 19"
     scene.assert_works()
 
 

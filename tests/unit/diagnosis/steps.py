@@ -109,6 +109,9 @@ STEPS = {
     "conclusions._busy": [Followed("test_a_busy_writer_is_looked_at", "etcdmaint top")],
     "files._KEEP": [only_member("Keep a copy")],
     "files._COMPARE": [majority("each member's directory")],
+    "files._COMPARE_WITH_SHORT_LOG": [
+        Followed("test_the_newest_database_is_restored_although_its_log_is_short", "--skip-hash-check")
+    ],
     "files._RESTORE": [only_member("--skip-hash-check")],
     "files._RESTORE_BACKUP": [
         Followed("test_the_only_member_with_a_damaged_database_is_restored", "intact backup")

@@ -24,9 +24,16 @@ _KEEP = AdviceStep(
     "Keep a copy of this directory, DIR. Do not delete single files from it:", offline_commands.COPY
 )
 _REJOIN = "start it with an empty data directory and --initial-cluster-state=existing."
+_COMPARE_REVISIONS = (
+    "If the others have no majority, diagnose each member's directory with -o wide, and compare their "
+    "revisions with your backups."
+)
 _COMPARE = AdviceStep(
-    "If they have none, diagnose each member's directory, and compare their revisions with your backups. "
-    "Use only a member that is intact.",
+    f"{_COMPARE_REVISIONS} Use only a member that is intact.", role=StepPurpose.ALTERNATIVE
+)
+_COMPARE_WITH_SHORT_LOG = AdviceStep(
+    f"{_COMPARE_REVISIONS} If this one is the newest, restore its member/snap/db, with --skip-hash-check "
+    "after FILE. --force-new-cluster fails on it.",
     role=StepPurpose.ALTERNATIVE,
 )
 _RESTORE = AdviceStep(
@@ -46,8 +53,8 @@ _START_OTHERS = AdviceStep(
     role=StepPurpose.PREPARATION,
 )
 _FIND_LOG = AdviceStep(
-    "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If its log is there, this is no "
-    "fault: start the member as usual.",
+    "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If that names another folder than "
+    "member/wal, and its log is there, this is no fault: start the member as usual.",
     role=StepPurpose.PREPARATION,
 )
 _LOG_IS_LOST = AdviceStep(
@@ -118,7 +125,9 @@ def _ways_out(facts: DiagnosisFacts, files: MemberFiles) -> tuple[AdviceStep, ..
     if not files.members:  # Damage has taken their list.
         text = f"If it is the only member: {restore.text}"
         ways.append(replace(restore, text=text, role=StepPurpose.ALTERNATIVE))
-    return *ways, _COMPARE, *lost_majority_steps(facts)
+    has_only_short_log = files.entries_missing_in_log and not facts.file_fault
+    compare = _COMPARE_WITH_SHORT_LOG if has_only_short_log else _COMPARE
+    return *ways, compare, *lost_majority_steps(facts)
 
 
 def intact_directory_findings(facts: DiagnosisFacts) -> Iterator[Finding]:

@@ -32,7 +32,8 @@ def test_a_log_that_ends_before_the_database_is_no_all_clear(members, way_out):
     (finding,) = intact_directory_findings(facts)
     assert finding.state is FindingLevel.AT_RISK
     assert "ends 40 entries before the database" in finding.summary
-    assert finding.steps[0].text.startswith("Look for --wal-dir")
+    assert "another folder than member/wal" in finding.steps[0].text
+    assert "--skip-hash-check" in advice(finding)
     assert ("Keep this member stopped" in advice(finding)) is (members > 1)
     assert way_out in advice(finding)
 
