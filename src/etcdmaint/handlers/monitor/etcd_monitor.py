@@ -300,6 +300,9 @@ class EtcdMonitor:
         survey, measurement = await self._surveyor.measure(client, target, compaction_gap)
         if survey.members_without_status:
             self.reread_everything()
+        elif any(member.is_learner for member in client.members):
+            # A learner is usually promoted soon. Until the list shows that, etcd does not count as protected.
+            self.reread_members()
         return survey, measurement
 
     @property

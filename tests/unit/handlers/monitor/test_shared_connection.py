@@ -1,6 +1,7 @@
 """The measurement and the protection of an object share a connection, and neither can harm the other."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -147,3 +148,17 @@ async def test_a_failure_is_not_shared_with_a_corrected_secret_or_the_protection
 async def test_a_failure_from_before_a_user_came_is_not_its_answer():
     users = [("one", False)] * 2
     assert await dials_at_a_silent_etcd(*users, one_after_the_other=True) == ["one", "one"]
+
+
+async def test_the_member_list_is_read_at_each_measurement_only_while_it_has_a_learner(monkeypatch):
+    _, leader = await monitors("a")
+    client = leader.client
+    voters = tuple(each for each in client.members if not each.is_learner)
+    assert voters != client.members
+    await leader.measure(1, compaction_gap=0)
+    client.refresh = AsyncMock(
+        side_effect=lambda: monkeypatch.setattr(type(client), "members", voters)
+    )
+    for _ in range(3):
+        await leader.measure(1, compaction_gap=0)
+    assert (client.members, client.refresh.await_count) == (voters, 1)
