@@ -31,6 +31,9 @@ chart:
   - step: With `connect.profile` and no mode, add `connect.mode=protect`.
     gone:
       - values.connect | policy=true
+  - step: With reused values and a large fleet, set `resources.limits.memory=384Mi`.
+    gone:
+      - values.resources.limits | memory=320Mi
 json:
   - step: Replace `connect --policy` with `--protect`.
     gone:

@@ -232,7 +232,7 @@ resources:
     cpu: 100m
     memory: 160Mi
   limits:
-    memory: 320Mi
+    memory: 384Mi
 
 # -- Leave runAsUser, runAsGroup and fsGroup to OpenShift, whose restricted-v2 refuses fixed IDs.
 openshift: false

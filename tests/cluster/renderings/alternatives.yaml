@@ -800,7 +800,7 @@ spec:
           readOnlyRootFilesystem: true
         resources:
           limits:
-            memory: 320Mi
+            memory: 384Mi
           requests:
             cpu: 100m
             memory: 160Mi
@@ -902,7 +902,7 @@ spec:
             type: RuntimeDefault
         resources:
           limits:
-            memory: 320Mi
+            memory: 384Mi
           requests:
             cpu: 100m
             memory: 160Mi
@@ -1477,7 +1477,7 @@ spec:
           readOnlyRootFilesystem: true
         resources:
           limits:
-            memory: 320Mi
+            memory: 384Mi
           requests:
             cpu: 100m
             memory: 160Mi

@@ -527,7 +527,7 @@ spec:
           readOnlyRootFilesystem: true
         resources:
           limits:
-            memory: 320Mi
+            memory: 384Mi
           requests:
             cpu: 100m
             memory: 160Mi
@@ -762,7 +762,7 @@ spec:
           readOnlyRootFilesystem: true
         resources:
           limits:
-            memory: 320Mi
+            memory: 384Mi
           requests:
             cpu: 100m
             memory: 160Mi
