@@ -10,6 +10,8 @@ from pathlib import Path
 
 from tests.controlplane.memory import memory_cgroup
 
+# By its number, because some builds of Python lack os.pidfd_open.
+_PIDFD_OPEN = 434
 _PROCESS_MADVISE, _MADV_PAGEOUT = 440, 21
 _PIECE = 2 << 20
 
@@ -20,7 +22,7 @@ def evict(member, share):
     address = int(re.search(rf"(?m)^(\w+)-.* {re.escape(str(member.db_file))}$", maps)[1], 16)
     pieces = range(0, member.db_file.stat().st_size, _PIECE)
     syscall = ctypes.CDLL(None, use_errno=True).syscall
-    with member.db_file.open("rb") as file, open(os.pidfd_open(member.pid)) as process:
+    with member.db_file.open("rb") as file, open(syscall(_PIDFD_OPEN, member.pid, 0)) as process:
         for at in random.Random(0).sample(pieces, round(share * len(pieces))):
             vector = (ctypes.c_size_t * 2)(address + at, _PIECE)
             if syscall(_PROCESS_MADVISE, process.fileno(), vector, 1, _MADV_PAGEOUT, 0) < 0:
