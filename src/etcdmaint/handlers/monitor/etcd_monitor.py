@@ -8,7 +8,7 @@ ID. So a controller calls `open` before each use, which does whatever of this is
    last known target stays in use.
 2. Connect, if there is no connection or its settings have changed. The controllers for the status, for
    compaction and for quota protection each have their own `EtcdMonitor`, and share one connection from a pool.
-3. Read the member list. That is due every five minutes.
+3. Read the member list. That is due every five minutes, and after a learner's promotion.
 
 If a step fails because of etcd or the settings, the connection is given up, and all three are due at the next
 call. `measure` takes the same steps, and then lets a `Surveyor` query the members.
@@ -298,10 +298,15 @@ class EtcdMonitor:
     ) -> tuple[Survey, Measurement]:
         """Query the members once. If one does not answer, have everything read again next time."""
         survey, measurement = await self._surveyor.measure(client, target, compaction_gap)
+        listed_learners = {member.id for member in client.members if member.is_learner}
         if survey.members_without_status:
             self.reread_everything()
-        elif any(member.is_learner for member in client.members):
-            # A learner is usually promoted soon. Until the list shows that, etcd does not count as protected.
+        elif any(
+            each in listed_learners and not status.is_learner
+            for each, _, status in survey.answers()
+        ):
+            # Until the list shows this promotion, etcd does not count as protected. Do not read the list at each
+            # measurement of a learner: it refuses that call, which etcd's own alert counts as a failure.
             self.reread_members()
         return survey, measurement
 

@@ -150,15 +150,13 @@ async def test_a_failure_from_before_a_user_came_is_not_its_answer():
     assert await dials_at_a_silent_etcd(*users, one_after_the_other=True) == ["one", "one"]
 
 
-async def test_the_member_list_is_read_at_each_measurement_only_while_it_has_a_learner(monkeypatch):
+async def test_the_member_list_is_read_again_for_a_promoted_learner_and_not_for_a_lasting_one():
     _, leader = await monitors("a")
     client = leader.client
-    voters = tuple(each for each in client.members if not each.is_learner)
-    assert voters != client.members
-    await leader.measure(1, compaction_gap=0)
-    client.refresh = AsyncMock(
-        side_effect=lambda: monkeypatch.setattr(type(client), "members", voters)
-    )
-    for _ in range(3):
-        await leader.measure(1, compaction_gap=0)
-    assert (client.members, client.refresh.await_count) == (voters, 1)
+    assert any(each.is_learner for each in client.members)
+    client.refresh = AsyncMock()
+    for says_it_is_a_learner, reads in (True, 0), (False, 1):
+        client.changed = {"is_learner": says_it_is_a_learner}
+        for _ in range(2):
+            await leader.measure(1, compaction_gap=0)
+        assert client.refresh.await_count == reads
