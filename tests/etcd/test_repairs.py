@@ -137,7 +137,7 @@ def test_the_newest_database_is_restored_although_its_log_is_short(start, tmp_pa
     shorten_log(scene, member)
     lost.kill()
     kept = shutil.copy(member.db_file, tmp_path / "kept")
-    restore(member, kept, scene.step("If this one is the newest.* (--skip-hash-check)")[1])
+    restore(member, kept, scene.step("If it is the newest.* (--skip-hash-check)")[1])
     scene.add_again(lost)
     assert lost.gateway.get_value(b"/mill/later") == b"write 19"
     scene.assert_works()

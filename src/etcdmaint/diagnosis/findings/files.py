@@ -32,8 +32,8 @@ _COMPARE = AdviceStep(
     f"{_COMPARE_REVISIONS} Use only a member that is intact.", role=StepPurpose.ALTERNATIVE
 )
 _COMPARE_WITH_SHORT_LOG = AdviceStep(
-    f"{_COMPARE_REVISIONS} If this one is the newest, restore its member/snap/db, with --skip-hash-check "
-    "after FILE. --force-new-cluster fails on it.",
+    f"{_COMPARE_REVISIONS} Do not use --force-new-cluster on this one. If it is the newest, restore its "
+    "member/snap/db as the snapshot FILE below, with --skip-hash-check.",
     role=StepPurpose.ALTERNATIVE,
 )
 _RESTORE = AdviceStep(
