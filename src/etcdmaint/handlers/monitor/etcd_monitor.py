@@ -305,8 +305,8 @@ class EtcdMonitor:
             each in listed_learners and not status.is_learner
             for each, _, status in survey.answers()
         ):
-            # Until the list shows this promotion, etcd does not count as protected. Do not read the list at each
-            # measurement of a learner: it refuses that call, which etcd's own alert counts as a failure.
+            # Until the list shows this promotion, etcd does not count as protected. Do not read the list at
+            # each measurement of a learner: it refuses that call, which etcd's own alert counts as a failure.
             self.reread_members()
         return survey, measurement
 
