@@ -92,6 +92,37 @@ def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
     )
 
 
+class _Interruptions:
+    """The time in which no watch ran, as far as no gap in the revisions shows it. Times are monotonic seconds.
+
+    The first change after an interruption shows how many revisions were missed, but only if one was counted
+    before it. That leaves the interruptions before the first change, and one that has not ended.
+    """
+
+    def __init__(self) -> None:
+        self._began_at = math.inf
+        self._seconds_before_first_change = 0.0
+
+    def begin(self, now: float) -> None:
+        self._began_at = min(self._began_at, now)
+
+    def end(self, now: float, *, is_before_first_change: bool) -> None:
+        if is_before_first_change:
+            self._seconds_before_first_change += self._ongoing_seconds(now)
+        self._began_at = math.inf
+
+    def seconds(self, now: float) -> float:
+        return self._seconds_before_first_change + self._ongoing_seconds(now)
+
+    def _ongoing_seconds(self, now: float) -> float:
+        return max(now - self._began_at, 0.0)
+
+    def fade(self, now: float, kept_share: float) -> None:
+        if ongoing_seconds := self._ongoing_seconds(now):
+            self._began_at = now - kept_share * ongoing_seconds
+        self._seconds_before_first_change *= kept_share
+
+
 class WriteActivity:
     """Counts changes for each group of one resource, namespace and writer, in bounded memory.
 
@@ -108,8 +139,7 @@ class WriteActivity:
         self.clock = clock
         self._since = clock.monotonic()
         self._stopped_at = math.inf
-        self._interrupted_at = math.inf
-        self._missed_before_first_change = 0.0  # Seconds.
+        self._interruptions = _Interruptions()
         self._first_change_at = math.inf
         self._last_change_at = -math.inf
         self.last = 0
@@ -136,19 +166,12 @@ class WriteActivity:
     def interrupt(self, fault: str) -> None:
         """Note that nothing is seen from now on, and why."""
         self.fault = fault
-        self._interrupted_at = min(self._interrupted_at, self._counted_until)
+        self._interruptions.begin(self._counted_until)
 
     def resume(self) -> None:
         """Note that etcd has confirmed a watch."""
-        # The next change shows how many revisions were missed, but only if one was counted before it.
-        if not self.last:
-            self._missed_before_first_change += self._interrupted_seconds
         self.fault = ""
-        self._interrupted_at = math.inf
-
-    @property
-    def _interrupted_seconds(self) -> float:
-        return max(self._counted_until - self._interrupted_at, 0.0)
+        self._interruptions.end(self._counted_until, is_before_first_change=not self.last)
 
     @property
     def share_seen(self) -> float:
@@ -160,7 +183,7 @@ class WriteActivity:
         if not self._written_revisions:
             return 1.0
         share_of_time = 1.0
-        missed_seconds = self._missed_before_first_change + self._interrupted_seconds
+        missed_seconds = self._interruptions.seconds(self._counted_until)
         if missed_seconds and self._last_change_at - self._first_change_at >= _STEADY_SECONDS:
             share_of_time -= missed_seconds / self.seconds
         return share_of_time * self.seen_revisions / self._written_revisions
@@ -240,9 +263,7 @@ class WriteActivity:
     def fade(self, kept_share: float) -> None:
         """Multiply all counts by `kept_share`, a share from 0 to 1, so that old writes count less and less."""
         self._since = self._counted_until - kept_share * self.seconds
-        if self._interrupted_seconds:
-            self._interrupted_at = self._counted_until - kept_share * self._interrupted_seconds
-        self._missed_before_first_change *= kept_share
+        self._interruptions.fade(self._counted_until, kept_share)
         self.seen_revisions *= kept_share
         self._written_revisions *= kept_share
         self.net_new_bytes *= kept_share
