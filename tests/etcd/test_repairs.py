@@ -108,9 +108,10 @@ def test_a_member_that_was_removed_is_brought_back(start):
     scene.assert_works()
 
 
-def test_a_member_with_a_damaged_log_is_replaced(start):
+@pytest.mark.parametrize("damage", [damage_log, damage_database], ids=["log", "database"])
+def test_a_damaged_member_is_replaced(start, damage):
     scene = start(size=3)
-    damage_log(scene, member := scene.cluster.members[2])
+    damage(scene, member := scene.cluster.members[2])
     scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
     scene.add_again(member)
     scene.assert_works()
@@ -140,14 +141,6 @@ def test_the_newest_database_is_restored_although_its_log_is_short(start, tmp_pa
     restore(member, kept, scene.step("If it is the newest.* (--skip-hash-check)")[1])
     scene.add_again(lost)
     assert lost.gateway.get_value(b"/mill/later") == b"write 19"
-    scene.assert_works()
-
-
-def test_a_member_with_a_damaged_database_is_replaced(start):
-    scene = start(size=3)
-    damage_database(scene, member := scene.cluster.members[2])
-    scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
-    scene.add_again(member)
     scene.assert_works()
 
 

@@ -122,7 +122,7 @@ STEPS = {
     "files.damaged_database_findings": [only_member("another backup")],
     "files._FIND_LOG": [Followed("test_a_member_whose_log_is_elsewhere_is_not_sent_to_a_restore")],
     "files._LOG_IS_LOST": [WARNING],
-    "files._ways_out": [Followed("test_a_member_with_a_damaged_log_is_replaced", "member remove")],
+    "files._ways_out": [Followed("test_a_damaged_member_is_replaced[log]", "member remove")],
     "files.intact_directory_findings": [removed("If it is needed")],
     "files.wrong_owner_finding": [Followed("test_a_file_that_root_has_left_is_named_and_given_back")],
     "fragmentation._UNSAFE": [unsafe("accept that")],

@@ -36,16 +36,16 @@ _COMPARE_WITH_SHORT_LOG = AdviceStep(
     "member/snap/db as the snapshot FILE below, with --skip-hash-check.",
     role=StepPurpose.ALTERNATIVE,
 )
+_HOW_TO_RESTORE = (
+    "Later writes are lost. NAME and PEER_URL are the member's. Run this as root, and start the member on "
+    "NEW_DIR, without --wal-dir:"
+)
 _RESTORE = AdviceStep(
-    "Restore this database, with --skip-hash-check after FILE, or a backup that is newer. Later writes are "
-    "lost. NAME and PEER_URL are the member's. Run this as root, and start the member on NEW_DIR, without "
-    "--wal-dir:",
+    f"Restore this database, with --skip-hash-check after FILE, or a backup that is newer. {_HOW_TO_RESTORE}",
     offline_commands.RESTORE,
 )
 _RESTORE_BACKUP = AdviceStep(
-    "Restore the newest intact backup. Later writes are lost. NAME and PEER_URL are the member's. Run this "
-    "as root, and start the member on NEW_DIR, without --wal-dir:",
-    offline_commands.RESTORE,
+    f"Restore the newest intact backup. {_HOW_TO_RESTORE}", offline_commands.RESTORE
 )
 _START_OTHERS = AdviceStep(
     "Keep this member stopped, and start the others. With a member that lags, it could form a majority that "
