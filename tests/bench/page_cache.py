@@ -22,7 +22,9 @@ def evict(member, share):
     address = int(re.search(rf"(?m)^(\w+)-.* {re.escape(str(member.db_file))}$", maps)[1], 16)
     pieces = range(0, member.db_file.stat().st_size, _PIECE)
     syscall = ctypes.CDLL(None, use_errno=True).syscall
-    with member.db_file.open("rb") as file, open(syscall(_PIDFD_OPEN, member.pid, 0)) as process:
+    if (descriptor := syscall(_PIDFD_OPEN, member.pid, 0)) < 0:
+        raise OSError(ctypes.get_errno(), "cannot open the member's process")
+    with open(descriptor) as process, member.db_file.open("rb") as file:
         for at in random.Random(0).sample(pieces, round(share * len(pieces))):
             vector = (ctypes.c_size_t * 2)(address + at, _PIECE)
             if syscall(_PROCESS_MADVISE, process.fileno(), vector, 1, _MADV_PAGEOUT, 0) < 0:
