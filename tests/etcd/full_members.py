@@ -10,10 +10,10 @@ def fill_with_history(cluster, key=b"/registry/events/default/k"):
     fill_exactly(cluster, lambda _: gateway.put(key, b"x" * 60_000))
 
 
-def fill_with_values(cluster, key, size=6000):
+def fill_with_values(cluster, key, size=6000, share=1.0):
     """Transactions of 48 kB. `key` gets the number of the transaction, and that of the value in it.
 
-    Return the stored keys.
+    Return the stored keys. A `share` of the quota below 1 arms no alarm.
     """
 
     def keys(batch):
@@ -24,4 +24,4 @@ def fill_with_values(cluster, key, size=6000):
         with BulkWriter(cluster.members[0].gateway) as writer:
             writer.put(keys(batch), b"x" * size)
 
-    return {each for batch in range(fill_exactly(cluster, write)) for each in keys(batch)}
+    return {each for batch in range(fill_exactly(cluster, write, share)) for each in keys(batch)}
