@@ -16,6 +16,7 @@ call. `measure` takes the same steps, and then lets a `Surveyor` query the membe
 
 from __future__ import annotations
 
+import asyncio
 import math
 from contextlib import suppress
 from dataclasses import dataclass
@@ -38,6 +39,8 @@ from etcdmaint.kube.targets.pod_hosts import PodHosts
 
 # The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open.
 _KEEPALIVE_SECONDS = 30.0
+# How long a caller in a hurry waits for the object and its Secrets.
+_URGENT_READ_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -85,6 +88,7 @@ class EtcdMonitor:
         """The `metadata.generation` for which `target` was read."""
         self._target_read_at = -math.inf
         """The monotonic time of that read. Setting it to -inf makes the next read due."""
+        self._urgent_read_tried_at = -math.inf
         self._must_reread_members = False
 
     # Connecting
@@ -183,9 +187,8 @@ class EtcdMonitor:
 
     async def _connect(self, generation: int, *, redial_after_failure: bool) -> SharedConnection:
         """Read the object and its Secrets, and return a connection for them, if possible the current one."""
-        ref = ClusterRef(name=self._ref.name, kind=ClusterKind(self._ref.resource.kind))
         try:
-            target = await self._deps.clusters.find(self._ref.namespace, ref)
+            target = await self._find_target()
         except (KubeError, ClusterNotReady) as error:
             if self.target is None or generation != self._target_generation:
                 raise  # no target is known for this spec
@@ -206,6 +209,10 @@ class EtcdMonitor:
         return await self._replace_connection(
             target, dial_settings, redial_after_failure=redial_after_failure
         )
+
+    async def _find_target(self) -> Target:
+        ref = ClusterRef(name=self._ref.name, kind=ClusterKind(self._ref.resource.kind))
+        return await self._deps.clusters.find(self._ref.namespace, ref)
 
     async def _replace_connection(
         self, target: Target, dial_settings: DialSettings, *, redial_after_failure: bool
@@ -245,6 +252,21 @@ class EtcdMonitor:
         """Have the next `open` read the object and its Secrets again, if they were read so many seconds ago."""
         if self._deps.clock.monotonic() - self._target_read_at >= max_age:
             self._target_read_at = -math.inf
+
+    async def reread_target_urgently(self, max_age: float) -> None:
+        """As `reread_target`, but now: an urgent `open` would postpone it. Takes at most a second.
+
+        The connection is kept in any case. Failures and new endpoints or credentials are left to `open`.
+        """
+        now = self._deps.clock.monotonic()
+        if now - max(self._target_read_at, self._urgent_read_tried_at) < max_age:
+            return
+        self._urgent_read_tried_at = now
+        with suppress(EtcdmaintError, TimeoutError):
+            async with asyncio.timeout(_URGENT_READ_SECONDS):
+                target = await self._find_target()
+            if self._connection and self._connection.dial_settings == target.dial_settings:
+                self.target = target
 
     def reread_members(self) -> None:
         """Have the next `open` read the member list again. That needs no Kubernetes API."""

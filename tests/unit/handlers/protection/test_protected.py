@@ -1,5 +1,7 @@
 """What the operator shows of a fake protector whose last step is no longer the whole truth."""
 
+import asyncio
+from dataclasses import replace
 from datetime import timedelta
 from unittest.mock import AsyncMock, Mock
 
@@ -8,8 +10,12 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.api.custom_resources.protection import Incident
+from etcdmaint.errors import ClusterNotFound
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.handlers.monitor import etcd_monitor
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.protection.protected_kinds import ConnectionProtection
+from etcdmaint.protection.protector import Protector
 from tests.unit.handlers.etcds import World
 from tests.unit.handlers.scraping import LABELS, shown
 
@@ -99,3 +105,44 @@ async def test_a_measurement_that_follows_an_upgrade_is_read_soon_and_ever_less_
     in_five_minutes = sum(at <= 300 for at in reads)
     assert in_five_minutes >= 5 if reason == "SizeUnknown" else in_five_minutes <= 1
     assert len(reads) < 30
+
+
+@pytest.fixture
+def burst(world, monkeypatch):
+    """A size is unknown, and the quota is so near that the steps are half a second apart."""
+    monkeypatch.setattr(Protector, "is_quota_near", True)
+    world.it.protector.condition = Condition(False, "SizeUnknown", "")
+    world.it.protector.step.return_value = 0.5
+
+    async def last_target(seconds):
+        for _ in range(2 * seconds):
+            await world.clock.advance(0.5)
+            assert await world.step() is False
+        return world.it.protector.step.call_args.args[1]
+
+    return last_target
+
+
+async def test_a_size_that_is_measured_during_a_burst_is_used_in_that_burst(world, burst):
+    measured = replace(world.it.etcd.target, volume_size=20 << 30)
+    world.find = AsyncMock(return_value=measured)
+    assert (await burst(16)).volume_size == 20 << 30
+
+
+@pytest.mark.parametrize("answer", ["never", "an error", "another etcd"])
+async def test_reading_a_size_does_not_hold_up_or_redirect_a_burst(
+    world, burst, answer, monkeypatch
+):
+    monkeypatch.setattr(etcd_monitor, "_URGENT_READ_SECONDS", 0.01)
+    target, client = world.it.etcd.target, world.it.etcd.client
+
+    async def find(*_):
+        if answer == "never":
+            await asyncio.Event().wait()
+        if answer == "an error":
+            raise ClusterNotFound("it is gone")
+        return replace(target, seeds=(Endpoint.parse("other:2379"),), volume_size=1 << 30)
+
+    world.find = AsyncMock(wraps=find)
+    assert (await burst(50), world.it.etcd.client) == (target, client)
+    assert world.find.call_count == 3
