@@ -19,7 +19,7 @@ from __future__ import annotations
 import asyncio
 import math
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from etcdmaint.api.custom_resources.defrag import ClusterRef
@@ -39,8 +39,6 @@ from etcdmaint.kube.targets.pod_hosts import PodHosts
 
 # The gRPC keepalive in seconds, as in kube-apiserver's compactor, whose watch is also always open.
 _KEEPALIVE_SECONDS = 30.0
-# How long a caller in a hurry waits for the object and its Secrets.
-_URGENT_READ_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,7 +86,8 @@ class EtcdMonitor:
         """The `metadata.generation` for which `target` was read."""
         self._target_read_at = -math.inf
         """The monotonic time of that read. Setting it to -inf makes the next read due."""
-        self._urgent_read_tried_at = -math.inf
+        self._size_reader: asyncio.Task[None] | None = None
+        self._sizes_read_at = -math.inf
         self._must_reread_members = False
 
     # Connecting
@@ -236,6 +235,8 @@ class EtcdMonitor:
 
     async def close(self) -> None:
         """Release the connection to the pool. The next `open` gets another."""
+        if self._size_reader is not None:
+            self._size_reader.cancel()
         connection = self._connection
         self._connection = None
         self.client = None
@@ -253,20 +254,30 @@ class EtcdMonitor:
         if self._deps.clock.monotonic() - self._target_read_at >= max_age:
             self._target_read_at = -math.inf
 
-    async def reread_target_urgently(self, max_age: float) -> None:
-        """As `reread_target`, but now: an urgent `open` would postpone it. Takes at most a second.
+    def reread_sizes(self, max_age: float) -> None:
+        """Update the hosts' sizes in `target`, if they were read so many seconds ago. Does not wait for that.
 
-        The connection is kept in any case. Failures and new endpoints or credentials are left to `open`.
+        An urgent `open` postpones its reads, because the API server may be slow. This one runs beside the
+        caller. It leaves credentials and failures to `open`, so it never costs the connection.
         """
         now = self._deps.clock.monotonic()
-        if now - max(self._target_read_at, self._urgent_read_tried_at) < max_age:
-            return
-        self._urgent_read_tried_at = now
-        with suppress(EtcdmaintError, TimeoutError):
-            async with asyncio.timeout(_URGENT_READ_SECONDS):
-                target = await self._find_target()
-            if self._connection and self._connection.dial_settings == target.dial_settings:
-                self.target = target
+        is_reading = self._size_reader is not None and not self._size_reader.done()
+        if not is_reading and now - max(self._target_read_at, self._sizes_read_at) >= max_age:
+            self._sizes_read_at = now
+            self._size_reader = asyncio.create_task(self._read_sizes(self._target_generation))
+
+    async def _read_sizes(self, generation: int) -> None:
+        with suppress(EtcdmaintError):
+            found = await self._find_target()
+            # If the spec has changed meanwhile, these may be old sizes, or those of another etcd.
+            is_current = generation == self._target_generation
+            if is_current and self.target and self.target.seeds == found.seeds:
+                self.target = replace(
+                    self.target,
+                    hosts=found.hosts,
+                    volume_size=found.volume_size,
+                    memory_size=found.memory_size,
+                )
 
     def reread_members(self) -> None:
         """Have the next `open` read the member list again. That needs no Kubernetes API."""

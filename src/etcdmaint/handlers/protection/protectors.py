@@ -157,7 +157,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         tracked.rereading.after_failure(
             etcd, tracked.protector, cluster, now, has_spare_time=has_spare_time
         )
-        await tracked.rereading.while_size_unknown(etcd, tracked.protector, now)
+        tracked.rereading.while_size_unknown(etcd, tracked.protector, now)
         return min(delay_seconds, self._intervals.interval), tracked.protector.condition
 
     def _set_condition(self, tracked: ProtectedCluster, condition: Condition | None) -> None:

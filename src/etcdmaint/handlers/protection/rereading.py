@@ -23,7 +23,7 @@ _CREDENTIAL_REASONS = (TLSFailed.reason, AuthenticationFailed.reason)
 
 
 class Rereading:
-    """Tells one object's `EtcdMonitor` what to read again when it next checks its connection."""
+    """Tells one object's `EtcdMonitor` what to read again."""
 
     def __init__(self, retry_seconds: float) -> None:
         self._retry_seconds = retry_seconds
@@ -54,19 +54,15 @@ class Rereading:
             self._next_reread_at = now + self._retry_seconds
             etcd.reread_members()
 
-    async def while_size_unknown(self, etcd: EtcdMonitor, protector: Protector, now: float) -> None:
-        """While a needed size is unknown, have the object and its Secrets read again, ever less often.
+    def while_size_unknown(self, etcd: EtcdMonitor, protector: Protector, now: float) -> None:
+        """While a needed size is unknown, have the sizes read again, ever less often.
 
         After an upgrade, the chart's Job stores its measurements in a Secret, which changes no generation.
-        They are read even in a burst of writes, because early compaction may need them to absorb it.
+        The sizes are read even in a burst of writes, because early compaction may need them to absorb it.
         """
         if protector.condition.reason != NotProtected.SIZE_UNKNOWN:
             self._size_unknown_since = math.inf
             return
         self._size_unknown_since = min(self._size_unknown_since, now)
         unknown_seconds = now - self._size_unknown_since
-        max_age = max(_REREAD_SHARE * unknown_seconds, self._retry_seconds)
-        if protector.is_quota_near:
-            await etcd.reread_target_urgently(max_age)
-        else:
-            etcd.reread_target(max_age)
+        etcd.reread_sizes(max_age=max(_REREAD_SHARE * unknown_seconds, self._retry_seconds))

@@ -12,10 +12,12 @@ from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.api.custom_resources.protection import Incident
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.handlers.monitor import etcd_monitor
+from etcdmaint.etcd.host import Host
+from etcdmaint.etcd.transport.access import Access, Login
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.protection.protected_kinds import ConnectionProtection
 from etcdmaint.protection.protector import Protector
+from tests.unit.clock import settle
 from tests.unit.handlers.etcds import World
 from tests.unit.handlers.scraping import LABELS, shown
 
@@ -123,17 +125,17 @@ def burst(world, monkeypatch):
     return last_target
 
 
-async def test_a_size_that_is_measured_during_a_burst_is_used_in_that_burst(world, burst):
-    measured = replace(world.it.etcd.target, volume_size=20 << 30)
-    world.find = AsyncMock(return_value=measured)
-    assert (await burst(16)).volume_size == 20 << 30
+async def test_sizes_that_are_measured_during_a_burst_are_used_in_that_burst(world, burst):
+    """The Job that measures them also stores other credentials, those of its own node."""
+    target, client = world.it.etcd.target, world.it.etcd.client
+    sizes = {"hosts": {1: Host()}, "volume_size": 20 << 30, "memory_size": 8 << 30}
+    renewed = Access(login=Login("root", "another"), allow_plaintext_password=True)
+    world.find = AsyncMock(return_value=replace(target, access=renewed, **sizes))
+    assert (await burst(17), world.it.etcd.client) == (replace(target, **sizes), client)
 
 
-@pytest.mark.parametrize("answer", ["never", "an error", "another etcd"])
-async def test_reading_a_size_does_not_hold_up_or_redirect_a_burst(
-    world, burst, answer, monkeypatch
-):
-    monkeypatch.setattr(etcd_monitor, "_URGENT_READ_SECONDS", 0.01)
+@pytest.mark.parametrize(("answer", "reads"), [("never", 1), ("an error", 3), ("another etcd", 3)])
+async def test_reading_the_sizes_does_not_hold_up_or_mislead_a_burst(world, burst, answer, reads):
     target, client = world.it.etcd.target, world.it.etcd.client
 
     async def find(*_):
@@ -145,4 +147,26 @@ async def test_reading_a_size_does_not_hold_up_or_redirect_a_burst(
 
     world.find = AsyncMock(wraps=find)
     assert (await burst(50), world.it.etcd.client) == (target, client)
-    assert world.find.call_count == 3
+    assert world.find.call_count == reads
+
+
+@pytest.mark.parametrize("change", ["an edit", "a release"])
+async def test_sizes_that_arrive_after_a_change_are_dropped(world, burst, change):
+    answer, find = asyncio.Event(), world.find
+
+    async def late(*arguments):
+        world.find = find
+        await answer.wait()
+        return replace(await find(*arguments), volume_size=1 << 30)
+
+    world.find = late
+    await burst(17)
+    assert world.find is find, "The scene is not set up."
+    if change == "an edit":
+        await world.edit(2)
+        await world.step()
+    else:
+        await world.controller.release(world.it)
+    answer.set()
+    await settle()
+    assert world.it.etcd.target.volume_size is None
