@@ -201,6 +201,7 @@ class EtcdMonitor:
             self.target = None
             raise
         dial_settings = target.dial_settings
+        self._cancel_size_reader()  # its answer may be older
         self.target = target
         self._target_generation = generation
         if self._connection is not None and self._connection.dial_settings == dial_settings:
@@ -235,8 +236,7 @@ class EtcdMonitor:
 
     async def close(self) -> None:
         """Release the connection to the pool. The next `open` gets another."""
-        if self._size_reader is not None:
-            self._size_reader.cancel()
+        self._cancel_size_reader()
         connection = self._connection
         self._connection = None
         self.client = None
@@ -264,20 +264,25 @@ class EtcdMonitor:
         is_reading = self._size_reader is not None and not self._size_reader.done()
         if not is_reading and now - max(self._target_read_at, self._sizes_read_at) >= max_age:
             self._sizes_read_at = now
-            self._size_reader = asyncio.create_task(self._read_sizes(self._target_generation))
+            self._size_reader = asyncio.create_task(
+                self._read_sizes(), name=f"sizes of {self._ref}"
+            )
 
-    async def _read_sizes(self, generation: int) -> None:
+    async def _read_sizes(self) -> None:
         with suppress(EtcdmaintError):
             found = await self._find_target()
-            # If the spec has changed meanwhile, these may be old sizes, or those of another etcd.
-            is_current = generation == self._target_generation
-            if is_current and self.target and self.target.seeds == found.seeds:
+            # With other endpoints, these may be the sizes of another etcd.
+            if self.target and self.target.seeds == found.seeds:
                 self.target = replace(
                     self.target,
                     hosts=found.hosts,
                     volume_size=found.volume_size,
                     memory_size=found.memory_size,
                 )
+
+    def _cancel_size_reader(self) -> None:
+        if self._size_reader is not None:
+            self._size_reader.cancel()
 
     def reread_members(self) -> None:
         """Have the next `open` read the member list again. That needs no Kubernetes API."""

@@ -150,7 +150,7 @@ async def test_reading_the_sizes_does_not_hold_up_or_mislead_a_burst(world, burs
     assert world.find.call_count == reads
 
 
-@pytest.mark.parametrize("change", ["an edit", "a release"])
+@pytest.mark.parametrize("change", ["an edit", "a newer read", "a release"])
 async def test_sizes_that_arrive_after_a_change_are_dropped(world, burst, change):
     answer, find = asyncio.Event(), world.find
 
@@ -164,6 +164,9 @@ async def test_sizes_that_arrive_after_a_change_are_dropped(world, burst, change
     assert world.find is find, "The scene is not set up."
     if change == "an edit":
         await world.edit(2)
+        await world.step()
+    elif change == "a newer read":
+        world.it.etcd.reread_everything()
         await world.step()
     else:
         await world.controller.release(world.it)
