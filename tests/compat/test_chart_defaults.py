@@ -43,6 +43,7 @@ def values_of(release):
         "a8717abd",
         "a195d678",
         "0b170741",
+        "be797f12",
     ],
 )
 def test_reused_values_gain_what_is_new_and_nothing_that_was_removed(release, tmp_path):
