@@ -12,7 +12,7 @@ from etcdmaint.defrag.record import RunOutcome, RunState
 from etcdmaint.defrag.rule import DefragRule
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, timeless
 
-from .protected import BOTH, Protected, fill, on_volume, with_log, with_tickets
+from .protected import BOTH, RESCUE, Protected, fill, on_volume, with_log, with_tickets
 
 POLICY = {"unattended": True, "created_by_policy": True}
 
@@ -85,6 +85,22 @@ def test_early_compaction_alone_ends_a_hold_once_etcd_takes_writes(scene):
         return first, await fill(scene, allowed), scene.protector.is_on_hold_near_quota
 
     assert timeless(main()) == ("NoDiskSpace", "RescueOff", False)
+
+
+def test_a_hold_that_no_check_confirms_lapses_after_a_minute_while_etcd_is_nearly_full(scene):
+    on_volume(scene, 8192)
+    with_log(scene, 5200)
+
+    async def main():
+        reasons = [await scene.grow(BOTH)]
+        for seconds, share in (55, 0.89), (10, 0.9):
+            await scene.sleep(seconds)
+            scene.use(share)
+            # Without early compaction, nothing asks again whether the disks have room.
+            reasons.append(await scene.step(RESCUE))
+        return reasons
+
+    assert timeless(main()) == ["NoDiskSpace", "NoDiskSpace", "Protected"]
 
 
 def test_runs_that_fail_make_no_hold(scene):

@@ -44,6 +44,15 @@ def test_a_deletion_without_one_scope_is_refused_before_any_scan(plane, monkeypa
     assert "--all-namespaces" in said.err
 
 
+@BOTH_WAYS
+@pytest.mark.parametrize("plural", ["pods", "jobs"])
+def test_finished_objects_need_a_scope_too(plane, way, plural):
+    said = purge(plane, f"{plural} --finished --yes {way}")
+    assert said.code == 2
+    assert "--all-namespaces" in said.err
+    assert purge(plane, f"{plural} --finished --yes -n ci {way}").code == 0
+
+
 @pytest.mark.parametrize("path", ["events/shop/e", "persistentvolumes//v"])
 def test_events_and_what_has_no_namespace_need_no_scope(plane, path):
     plane.create(path)
