@@ -73,6 +73,13 @@ class VirtualLoop(asyncio.BaseEventLoop):
         heapq.heappush(self._timers, (max(when, self.now) + 1e-6, next(self._numbers), timer))
         return timer
 
+    def add_reader(self, *_):
+        """Fail the test. After a NotImplementedError, gRPC would use no loop's reader in this process again.
+
+        Its thread would then hand over the results itself, and die of the first whose loop is closed.
+        """
+        raise AssertionError("a real channel was opened on the virtual clock")
+
     def add_signal_handler(self, *_):
         pass
 
