@@ -74,9 +74,11 @@ def held(root, scratch, version):
             supply = len(tickets(etcd))
             scene.run_away(etcd, is_over)
             began = wait_until(told, "the hold", 180, pause=1)
-        # After a raft snapshot, only the tickets tell the successor of the hold.
+        # After a raft snapshot and with a larger volume, only the tickets tell the successor of the hold.
         renew(etcd, scene.count)
         objects.ask(plane, "default")
+        path = objects.path_of("etcdconnections", "default", "etcd")
+        plane.api.request("PATCH", path, {"spec": {"volumeSize": "1Ti"}})
         with operator(plane):
             # The leader Lease of the killed operator has to run out first.
             run = wait_until(waiting, "the run waits", 300, pause=1)

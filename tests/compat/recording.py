@@ -13,6 +13,7 @@ from tests.cluster import objects
 from tests.compat import (
     flood_stories,
     hold_stories,
+    host_stories,
     kubernetes_outputs,
     member_stories,
     outputs,
@@ -80,6 +81,12 @@ def _stories(root, scratch, framed, *, migrations):
     found.append(flood_stories.of_keys(scratch))
     found.append(restart_stories.awaiting(root, scratch))
     stored["unfinished"] = restart_stories.unfinished(scratch)
+    stored["secrets"], connection = host_stories.measured(scratch)
+    found += [
+        connection,
+        *host_stories.absent(root, scratch),
+        *host_stories.accepted(root, scratch),
+    ]
     # The unfinished run stays the last.
     stored["objects"][-1:-1] = found
     return stored
