@@ -308,14 +308,15 @@ spec:
                   maximum: 2147483647
                 leaderTransfer:
                   description: >-
-                    Whether leadership is moved to another voter before the leader is defragmented. With Always,
-                    clients keep their leases, but a few ongoing writes may fail, and keys such as Events
-                    expire up to one TTL later. Where those keys have no room, a policy's run skips the leader,
-                    and any other warns. If no lease is short, Auto leaves leadership for a defragmentation of
-                    up to 5 seconds, or if those keys have no room. Never always leaves it.
+                    Whether leadership is moved to another voter before the leader is defragmented. If it
+                    moves, clients keep their leases, but a few ongoing writes may fail, and keys such as Events
+                    expire up to one TTL later. If unset, it moves if those keys have room. Without room, it
+                    stays if no lease is short. Otherwise the leader is skipped, unless its file cannot wait.
+                    Auto also leaves leadership for a defragmentation of up to 5 seconds, if no lease is short.
+                    Never always leaves it. Always in an EtcdDefrag moves it even without room, which can fill
+                    etcd. In a policy, Always is the same as unset.
                   type: string
                   enum: [Always, Auto, Never]
-                  default: Always
                 dryRun:
                   description: >-
                     Copied into each run: change nothing, and only report what would be defragmented. The

@@ -11,7 +11,7 @@ import pytest
 from etcdmaint.api.custom_resources.connection import EtcdConnection
 from etcdmaint.api.custom_resources.defrag import EtcdDefrag
 from etcdmaint.api.custom_resources.defrag_policy import EtcdDefragPolicy
-from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer
+from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from tests.unit.api.cases import (
@@ -114,7 +114,7 @@ def test_thresholds_are_exact() -> None:
 def test_what_is_left_out_has_its_default() -> None:
     given = spec_of({"clusterRef": REF})
     assert given.cluster_ref.kind is ClusterKind.ETCD_CLUSTER
-    assert given.leader_transfer is LeaderTransfer.ALWAYS
+    assert given.leader_transfer is None
     assert given.ttl_seconds_after_finished is None
     assert not given.dry_run
     reached = EtcdConnection.parse(stored(connection(tls=TLS, kubernetesStorage={}))).spec

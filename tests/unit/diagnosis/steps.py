@@ -89,7 +89,7 @@ STEPS = {
     ],
     "leader_transfer.adapt_to_leader_transfer": [
         "It states a cost of the next step, so there is nothing to carry out.",
-        *[Followed("test_the_advice_of_diagnose_keeps_the_leader")] * 2,
+        Followed("test_the_advice_of_diagnose_keeps_the_leader"),
     ],
     "membership.voter_findings": [
         Followed("test_a_learner_is_promoted_where_that_gives_an_odd_number", "member promote")

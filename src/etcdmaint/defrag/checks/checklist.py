@@ -82,7 +82,7 @@ MEMBER_IS_READY: Checks[MemberCheckContext] = (
     good_moment.not_compacting,  # waits
     good_moment.no_uncounted_backup,  # waits for a backup that /metrics does not show
     # Must stay last, because `run_checks` keeps only the last result's `move_leader`.
-    leader.leadership_may_move,  # waits or skips; a person's run only warns
+    leader.leadership_may_move,  # waits or skips
 )
 
 # The checks above can take long, so the health check is repeated here if it has become too old.

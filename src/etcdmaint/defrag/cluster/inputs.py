@@ -6,11 +6,13 @@ A run builds them from its observations (`write_load.py`), and `diagnose` from i
 
 import math
 from dataclasses import dataclass, field
+from fractions import Fraction
 
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.target import SettingNames
 from etcdmaint.health.leadership.leases import LeaseSample
 from etcdmaint.health.room.filling import seconds_until_full
+from etcdmaint.health.room.quota import HEADROOM_LIMIT
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,10 +42,14 @@ class TransferInputs:
     """A sample of the leases, or None if they cannot be read."""
     seconds_until_file_full: float = math.inf
     """The time until the leader's file reaches its quota."""
-    may_stay: bool = False
-    """Whether the leader may be defragmented in place instead."""
+    is_demanded: bool = False
+    """Whether a person has said that leadership always moves."""
     blocked_seconds: float = 0.0
-    """For how long the leader would then be blocked."""
+    """For how long the leader would be blocked if it were defragmented in place."""
+    least_bytes_in_use: float = math.inf
+    """The least that a voter has in use. Once a follower is defragmented, that is the size of a copy."""
+    disarm_below: Fraction = HEADROOM_LIMIT
+    """The share of the quota above which a file keeps NOSPACE armed."""
     watched_seconds: float = math.inf
     """For how long the leases have been watched."""
     bytes_until_next_compaction: float = 0.0

@@ -32,6 +32,7 @@ def test_a_refusal_names_the_counterpart(etcdmaint, flag, instead, before_the_co
 @pytest.mark.parametrize(
     ("words", "meant"),
     [
+        ("", None),
         ("--move-leader", "always"),
         ("--move-leader --dry-run", "always"),
         ("--move-leader never", "never"),

@@ -2,6 +2,7 @@
 
 import math
 from dataclasses import replace
+from fractions import Fraction
 
 import pytest
 
@@ -12,6 +13,9 @@ from etcdmaint.defrag.notes import EVENT_REASONS
 from etcdmaint.health.leadership.lease import Lease
 from etcdmaint.health.leadership.leases import LeaseSample
 from tests.unit.defrag.steps import POINT, QUOTA, YOUNG, action_of, sizes
+
+PATRONI = Lease(ttl=30, age=4, size=200, age_at_renewal=10)
+API_SERVER = Lease(ttl=15, age=4, size=200, is_kubernetes=True)
 
 
 def grows(file, in_use, quota_in):
@@ -24,14 +28,16 @@ def grows(file, in_use, quota_in):
     }
 
 
-def events(points, *others, **changes):
+def events(points, **changes):
     """A steady flow that expires after an hour."""
     size = points * POINT / 60
     flow = (Lease(ttl=3600, age=60 * n + 30, size=size, is_kubernetes=True) for n in range(60))
-    return LeaseSample((*flow, *others), 60, **changes)
+    return LeaseSample(tuple(flow), 60, **changes)
 
 
-def leader(leases, **more):
+def leader(leases, lock=PATRONI, **more):
+    """Unless `lock` says otherwise, a client keeps a short lease alive."""
+    leases = leases and replace(leases, sample=(*leases.sample, lock))
     return {"transfer": TransferInputs(leases=leases, blocked_seconds=20, **more)}
 
 
@@ -53,8 +59,6 @@ PERSON, BURST, COMPACTS = (
     {"compaction_wait_seconds": 200},
 )
 MIGRATION = PERSON | {"may_wait_for_fewer_writes": True}
-PATRONI = Lease(ttl=30, age=4, size=200, age_at_renewal=10)
-API_SERVER = Lease(ttl=15, age=4, size=200, is_kubernetes=True)
 BEGUN = LeaseSample(events(60).sample[:10])
 # The action, its reason, and the reasons of the warnings.
 TABLE = {
@@ -96,17 +100,27 @@ TABLE = {
     "no leases": (leader(LeaseSample()), "MOVE_LEADER"),
     "leases unread": (leader(None), "MOVE_LEADER"),
     "Events with room": (leader(events(30)), "MOVE_LEADER"),
-    "Events with room, Auto": (leader(events(30), may_stay=True), "MOVE_LEADER"),
+    "Events with room, no short lease": (leader(events(30), API_SERVER), "MOVE_LEADER"),
     "few Events, nearly full": (sizes(94, 91) | leader(events(1)), "MOVE_LEADER"),
     "Events": (leader(events(55)), "SKIP ExpiringKeys"),
     "Events, at first": (leader(events(55), watched_seconds=3), "WAIT WatchingLeader"),
     "Events, dry": (leader(events(55), watched_seconds=0) | {"dry_run": True}, "SKIP ExpiringKeys"),
     "Events, checkpoints": (leader(events(55, checkpoints=True)), "MOVE_LEADER"),
-    "Events, a person": (PERSON | leader(events(55)), "MOVE_LEADER ExpiringKeys !ExpiringKeys"),
-    "Events, Auto": (leader(events(55, API_SERVER), may_stay=True), "BEGIN ExpiringKeys"),
-    "Events, Auto, Patroni": (leader(events(55, PATRONI), may_stay=True), "SKIP ExpiringKeys"),
-    "Events, a rescue, Patroni": (
-        PERSON | leader(events(55, PATRONI), may_stay=True),
+    "Events, a person": (PERSON | leader(events(55)), "SKIP ExpiringKeys"),
+    "Events, no short lease": (
+        leader(events(55), API_SERVER, watched_seconds=0),
+        "BEGIN ExpiringKeys",
+    ),
+    "Events, no short lease, a person": (
+        PERSON | leader(events(55), API_SERVER),
+        "BEGIN ExpiringKeys",
+    ),
+    "Events, no short lease, NOSPACE": (
+        sizes(100, 55) | {"nospace_armed": True} | leader(events(55), API_SERVER),
+        "BEGIN ExpiringKeys",
+    ),
+    "Events, a transfer is demanded": (
+        leader(events(55), API_SERVER, is_demanded=True, watched_seconds=0),
         "MOVE_LEADER ExpiringKeys !ExpiringKeys",
     ),
     "Events, the file ends later": (
@@ -132,6 +146,18 @@ TABLE = {
     "Events that have filled it": (
         sizes(100, 96) | {"nospace_armed": True} | leader(events(96)),
         "SKIP ExpiringKeys",
+    ),
+    "Events that have filled it, a follower's copy is small": (
+        sizes(100, 96)
+        | {"nospace_armed": True}
+        | leader(events(60), least_bytes_in_use=80 * POINT),
+        "MOVE_LEADER ExpiringKeys !ExpiringKeys",
+    ),
+    "Events that have filled it, a brake": (
+        sizes(100, 93)
+        | {"nospace_armed": True}
+        | leader(events(93), disarm_below=Fraction(97, 100)),
+        "MOVE_LEADER ExpiringKeys !ExpiringKeys",
     ),
     "Events, the file has ended, with much in use": (
         sizes(100, 88) | {"nospace_armed": True} | leader(events(55)),
@@ -179,9 +205,16 @@ TABLE = {
         | leader(events(5, seconds_since_transfer=600)),
         "MOVE_LEADER ExpiringKeys !ExpiringKeys",
     ),
-    "prolonged, a person": (PERSON | leader(events(5, seconds_since_transfer=600)), "MOVE_LEADER"),
+    "prolonged, a person": (
+        PERSON | leader(events(5, seconds_since_transfer=600)),
+        "SKIP ExpiringKeys",
+    ),
     "perhaps kept alive": (
         leader(LeaseSample((YOUNG,)), watched_seconds=15),
+        "WAIT WatchingLeader",
+    ),
+    "perhaps kept alive, and long": (
+        leader(LeaseSample((replace(YOUNG, ttl=600),)), API_SERVER, watched_seconds=15),
         "WAIT WatchingLeader",
     ),
     "never renewed": (leader(LeaseSample((YOUNG,)), watched_seconds=math.inf), "SKIP ExpiringKeys"),

@@ -6,10 +6,11 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.vocabulary import MemberOutcome, MemberRole
+from etcdmaint.api.vocabulary import MemberRole
 from etcdmaint.defrag.checks.checklist import MEMBER_IS_READY
 from etcdmaint.defrag.checks.context import MemberCheckContext, run_checks
 from etcdmaint.defrag.cluster.inputs import QuotaCheckInputs, TransferInputs
+from etcdmaint.defrag.record import MemberRow
 from etcdmaint.health.leadership.leases import LeaseSample
 from tests.unit.defrag.interference import Scene
 from tests.unit.defrag.pretended import now, timeless
@@ -38,7 +39,7 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
     it.compactions.poll = AsyncMock(return_value=None)
     it.observation, it.row = (
         with_status(1),
-        Mock(outcome=MemberOutcome.PENDING, role=MemberRole.LEADER),
+        MemberRow(name="m1", member_id=1, role=MemberRole.LEADER),
     )
     result = await run_checks(MEMBER_IS_READY, it)
     return action_of(result), result.reason, round(now())
@@ -46,11 +47,12 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
 
 # The action, its reason, and the seconds on the virtual clock.
 TABLE = {
-    "never renewed": ({}, ("MOVE_LEADER", "ExpiringKeys", 5)),
-    "kept alive": ({"renewed_after": 1.5}, ("MOVE_LEADER", "", 2)),
+    "never renewed": ({"dry_run": True}, ("SKIP", "ExpiringKeys", 5)),
+    "kept alive": ({"dry_run": True, "renewed_after": 1.5}, ("MOVE_LEADER", "", 2)),
     "keys that fit": ({"lease": replace(YOUNG, size=POINT / 100)}, ("MOVE_LEADER", "", 0)),
-    "stopped": ({"stopped": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
-    "NOSPACE": ({"nospace_armed": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
+    "stopped": ({"dry_run": True, "stopped": True}, ("SKIP", "ExpiringKeys", 0)),
+    "a real run": ({}, ("WAIT", "WatchingLeader", 0)),
+    "NOSPACE": ({"nospace_armed": True}, ("SKIP", "ExpiringKeys", 0)),
     "the plan of a rescue": ({"nospace_armed": True, "dry_run": True}, ("BEGIN", "", 0)),
 }
 

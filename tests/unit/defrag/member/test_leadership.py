@@ -141,6 +141,34 @@ def test_auto_stays_for_a_short_block_only_if_no_lease_is_at_risk(
     assert (scene.in_place, len(scene.targets)) == (stays, 1 - stays)
 
 
+@pytest.mark.parametrize(
+    ("asked", "lock_ttl", "expected"),
+    [
+        ({}, 600, "stays"),
+        ({}, 5, "skipped"),
+        ({"leader_transfer": LeaderTransfer.AUTO}, 5, "skipped"),
+        ({"created_by_policy": True}, 600, "stays"),
+        ({"leader_transfer": LeaderTransfer.ALWAYS}, 600, "moves"),
+        ({"leader_transfer": LeaderTransfer.ALWAYS}, 5, "moves"),
+        ({"leader_transfer": LeaderTransfer.ALWAYS, "created_by_policy": True}, 5, "skipped"),
+    ],
+)
+def test_without_room_for_events_only_a_persons_always_moves_leadership(
+    scene, monkeypatch, asked, lock_ttl, expected
+):
+    async def sample(*_):
+        events = Lease(ttl=3600, age=1800, size=8000 * MIB, is_kubernetes=True)
+        return LeaseSample((events, Lease(ttl=lock_ttl, age=1)))
+
+    monkeypatch.setattr(LeaseSampler, "sample", sample)
+    monkeypatch.setattr(LeaseSampler, "check_renewals", sample)
+    result = scene.run(wait_limit_seconds=0.0, **asked)
+    assert result.ending is RunOutcome.DONE
+    assert result.state.defragmented == (2 if expected == "skipped" else 3)
+    assert (scene.in_place, bool(scene.targets)) == (expected == "stays", expected == "moves")
+    assert ("Keys may pile up" in result.state.message) == (expected == "moves")
+
+
 def test_a_disk_that_is_slow_only_of_late_gets_no_leadership(scene, monkeypatch):
     metrics = PretendedCluster.metrics
 

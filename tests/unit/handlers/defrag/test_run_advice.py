@@ -15,9 +15,6 @@ from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.etcd.target import ControllerDeadline
 from etcdmaint.handlers.runtime.run_status import read_run_state
 from etcdmaint.health.control_plane.probes import Probe, Probes
-from etcdmaint.health.leadership.lease import Lease
-from etcdmaint.health.leadership.lease_sample import LeaseSampler
-from etcdmaint.health.leadership.leases import LeaseSample
 from etcdmaint.rollout.migration.by_api import defrag_manifest
 from tests.unit.defrag.pretended import Process, World, timeless
 from tests.unit.handlers.defrag.environments import Api, asked, environment
@@ -76,19 +73,6 @@ def test_a_time_limit_in_the_run_itself_takes_a_new_run():
 def test_the_rule_is_changed_where_the_run_came_from(run, source):
     text = status_text(run, rule=DefragRule(free_space_above=900 * MIB))
     assert f"60% of the file is free: see spec.rule.fragmentationAbove of {source}" in text
-
-
-@pytest.mark.parametrize(("run", "source"), OBJECTS_TO_CHANGE)
-def test_the_leader_transfer_is_changed_where_the_run_came_from(run, source, monkeypatch):
-    async def more_events_than_fit_twice(*_, **__):
-        flow = (
-            Lease(ttl=3600, age=60 * n + 30, size=100 * MIB, is_kubernetes=True) for n in range(60)
-        )
-        return LeaseSample(tuple(flow), 60)
-
-    monkeypatch.setattr(LeaseSampler, "sample", more_events_than_fit_twice)
-    text = status_text(run, created_by_policy=run is OF_POLICY, dry_run=True)
-    assert f"in place, set spec.leaderTransfer of {source} to Auto" in text
 
 
 @pytest.mark.parametrize(

@@ -28,11 +28,20 @@ def test_a_transfer_adds_one_ttl_of_the_flow_and_at_least_what_there_is(sample, 
     assert LeaseSample(tuple(sample)).growth == pytest.approx(growth, rel=0.05)
 
 
-@pytest.mark.parametrize(("minutes", "growth"), [(2, 120e6), (6, 360e6), (30, 360e6)])
-def test_a_flow_counts_in_full_only_after_a_tenth_of_its_ttl(minutes, growth):
-    """The example of docs/reference/defragmentation.md: 100 kB a second."""
-    sample = tuple(Lease(ttl=3600, age=age, size=500_000) for age in range(0, 60 * minutes, 5))
-    assert LeaseSample(sample).growth == pytest.approx(growth, rel=0.05)
+@pytest.mark.parametrize("minutes", [1.5, 2, 6, 30])
+def test_a_flow_counts_in_full_soon_after_it_has_begun(minutes):
+    """100 kB a second."""
+    ages = range(0, int(60 * minutes), 5)
+    sample = tuple(Lease(ttl=3600, age=age, size=500_000) for age in ages)
+    assert LeaseSample(sample).growth == pytest.approx(360e6, rel=0.05)
+
+
+@pytest.mark.parametrize("minutes", [3, 5, 10])
+@pytest.mark.parametrize("stopped_for", [0, 10])
+def test_a_flow_that_has_just_risen_counts_in_full_beside_the_older_keys(minutes, stopped_for):
+    sample = flow(stopped_for, stopped_for + minutes, 1000) + flow(stopped_for + minutes, 60)
+    leases = LeaseSample(tuple(sample), interrupted=bool(stopped_for))
+    assert leases.growth == pytest.approx(60_000, rel=0.05)
 
 
 def written(minutes_ago, *keys):
