@@ -1,5 +1,6 @@
 """A slip in a call of the library has the result that was meant, or raises at once."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -101,6 +102,79 @@ def test_names_that_no_resource_can_have_are_refused(names):
         chain_of("secrets").for_resource(*names)
     with pytest.raises(InvalidInput, match="has no resource"):
         Transformers(Policy(), lambda *_: Identity()).for_resource(*names)
+
+
+def chain_with(**key_names):
+    """Each key encrypts the resources that are listed for it, in this order. `identity` is no key."""
+
+    def provider(name):
+        keys = [{"name": name, "secret": "MTIzNDU2Nzg5MDEyMzQ1Ng=="}]
+        return {"identity": {}} if name == "identity" else {"aesgcm": {"keys": keys}}
+
+    file = {
+        "apiVersion": "apiserver.config.k8s.io/v1",
+        "kind": "EncryptionConfiguration",
+        "resources": [
+            {"resources": resources, "providers": [provider(name), provider("old")]}
+            for name, resources in key_names.items()
+        ],
+    }
+    return EncryptionChain(EncryptionConfiguration.load(json.dumps(file).encode()))
+
+
+PREFIXES = ["/registry", "/kubernetes.io", "/tenants/a.example.com/registry", "/secrets/a"]
+
+
+@pytest.mark.parametrize("prefix", PREFIXES[:3])
+@pytest.mark.parametrize("others", [{}, {"identity": ["*.*"]}, {"two": ["*.*"]}])
+@pytest.mark.parametrize(
+    ("names", "path", "meant"),
+    [
+        (("core.k8s.io", "secrets"), "secrets/default/web", "secrets"),
+        (("", "secerts"), "secrets/default/web", "secrets"),
+        (("", "configmaps"), "secrets/default/web", "secrets"),
+        (("example.com", "widget"), "example.com/widgets/default/web", "widgets.example.com"),
+        (("example.org", "widgets"), "example.com/widgets/web", "widgets.example.com"),
+    ],
+)
+def test_a_wrong_name_does_not_cost_a_value_its_encryption(prefix, others, names, path, meant):
+    chain = chain_with(one=["secrets", "widgets.example.com"], **others)
+    for writer in chain, Transformers(Policy(), chain.for_resource):
+        with pytest.raises(InvalidInput, match=f"the etcd key belongs to {meant},") as raised:
+            writer.for_resource(*names).to_storage(SECRET, f"{prefix}/{path}".encode())
+        assert "web" not in str(raised.value)
+
+
+@pytest.mark.parametrize("prefix", [*PREFIXES, ""])
+@pytest.mark.parametrize(
+    ("names", "path"),
+    [
+        (("", "configmaps"), "configmaps/secrets/a"),
+        (("", "namespaces"), "namespaces/secrets"),
+        (("", "nodes"), "minions/secrets"),
+        (("", "services"), "services/specs/secrets/a"),
+        (("events.k8s.io", "events"), "events/secrets/a"),
+        (("example.com", "secrets"), "example.com/secrets/default/a"),
+        (("new.k8s.io", "novelties"), "novelties/secrets/a"),
+        (("", "apiServerIPInfo"), "masterleases/10.0.0.1"),
+        (("", "serviceipallocations"), "ranges/serviceips"),
+        (("", "confgmaps"), "configmaps/default/a"),
+        (("", "configmaps"), "keys/of/another/program"),
+    ],
+)
+def test_what_the_api_server_stores_in_the_clear_is_not_refused(prefix, names, path):
+    exempt = ["configmaps", "namespaces", "nodes", "services", "events", "confgmaps"]
+    for chain in (
+        chain_with(one=["secrets"]),
+        chain_with(identity=[*exempt, "*.example.com", "*.new.k8s.io"], one=["*.*"]),
+    ):
+        assert chain.for_resource(*names).to_storage(SECRET, f"{prefix}/{path}".encode()) == SECRET
+
+
+def test_a_wrong_name_passes_if_a_wildcard_gives_it_the_same_key():
+    chain = chain_of("*.*")
+    stored = chain.for_resource("core.k8s.io", "secrets").to_storage(SECRET, KEY)
+    assert chain.for_resource("", "secrets").from_storage(stored, KEY) == (SECRET, False)
 
 
 @pytest.mark.parametrize("name", ["secrets.core", "secrets.v1", "secret"])

@@ -222,8 +222,8 @@ def test_any_number_of_resources_costs_no_memory() -> None:
     """Etcd keys come from outside: what they name must not pile up."""
     chain = secrets(keyed("aesgcm", "one"))
 
-    assert len({id(chain.for_resource(f"g{n}", f"r{n}")) for n in range(1000)}) == 1
-    assert chain.for_resource("", "secrets") is chain.for_resource("", "secrets")
+    assert len({id(chain.for_stored_resource(f"g{n}", f"r{n}")) for n in range(1000)}) == 1
+    assert chain.for_stored_resource("", "secrets") is chain.for_stored_resource("", "secrets")
 
 
 def test_a_key_counts_what_it_writes_for_all_entries_together_and_is_told_by_name(
