@@ -251,7 +251,7 @@ def test_each_member_has_the_sizes_of_its_pod_or_the_least_of_those_that_may_run
     hosting.claims({"csi": {}}, ("8Gi", "4Gi", "6Gi"))
     host = hosts_reached()[2]
     assert (host.memory.bytes, host.volume.bytes, host.snapshot_count) == (2 << 30, 6 << 30, 5000)
-    assert "Memory: 2Gi (the container's limit)" in capsys.readouterr().err
+    assert "Memory: 2Gi (the Pod's limit)" in capsys.readouterr().err
     hosts = hosts_reached(("etcd-0", "b", "c"))
     assert [hosts[each].volume.bytes >> 30 for each in range(3)] == [8, 4, 4]
 

@@ -148,6 +148,22 @@ async def test_a_larger_size_counts_once_it_is_applied_and_a_smaller_at_once(sce
     assert await scene.read() == {1: (None, 16)}
 
 
+@pytest.mark.parametrize(
+    ("container", "whole", "applied", "memory"),
+    [
+        (None, "2Gi", None, 2),
+        ("1Gi", "2Gi", None, 1),
+        pytest.param(None, "4Gi", "2Gi", 2, id="it is being raised"),
+        pytest.param(None, "1Gi", "2Gi", 1, id="it is being lowered"),
+    ],
+)
+async def test_the_limit_of_the_whole_pod_counts_too(scene, container, whole, applied, memory):
+    pod = scene.run(kamaji("etcd-0", container))
+    pod["spec"] |= limited(whole)
+    pod["status"] = limited(applied)
+    assert await scene.read() == {1: (memory, 8)}
+
+
 async def test_no_secret_or_config_map_of_a_pod_is_read(scene):
     container = etcd_of(scene.run(bitnami("etcd-0")))
     container["envFrom"] = [{"secretRef": {"name": "a"}}, {"configMapRef": {"name": "b"}}]
