@@ -1,6 +1,7 @@
 """What protection does, and says, while the size of a volume or of the memory is unknown."""
 
 from dataclasses import replace
+from datetime import timedelta
 from unittest.mock import AsyncMock
 
 import pytest
@@ -9,7 +10,7 @@ from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.target import SettingNames
 from etcdmaint.protection.unknown_sizes import UnknownSizes
-from tests.unit.defrag.pretended import MIB, QUOTA, timeless
+from tests.unit.defrag.pretended import BEGINNING, MIB, QUOTA, timeless
 from tests.unit.protection.parts import GIB, ROOMY
 from tests.unit.protection.protected import BOTH, RESCUE, fill, with_tickets
 
@@ -58,6 +59,27 @@ def test_the_measurement_of_one_host_is_enough(scene):
     size = HostCapacity(100 * GIB, SizeSource.MEASURED)
     state(scene, **dict.fromkeys(FLAGS), hosts={2: Host(memory=size, volume=size)})
     assert timeless(scene.step(BOTH)) == "Protected"
+
+
+@pytest.mark.parametrize(
+    ("hours", "stated", "is_stale"),
+    [
+        (47, None, False),
+        (49, None, True),
+        pytest.param(49, 50 * GIB, False, id="it does not count"),
+    ],
+)
+def test_an_old_record_is_called_stale_and_stays_in_force(scene, hours, stated, is_stale):
+    then = BEGINNING - timedelta(hours=hours)
+    fresh, old = (HostCapacity(100 * GIB, SizeSource.MEASURED, at) for at in (BEGINNING, then))
+    hosts = {1: Host(memory=fresh, volume=fresh), 2: Host(memory=fresh, volume=old)}
+    state(scene, memory_size=None, volume_size=stated, hosts=hosts)
+    assert timeless(scene.step(BOTH)) == "Protected"
+    sentence = (
+        f"on. The sizes of member m2 (measured on {then:%Y-%m-%d}) are stale, but still count."
+    )
+    message = scene.protector.condition.message
+    assert (sentence in message, "stale" in message) == (is_stale, is_stale)
 
 
 def test_another_obstacle_keeps_its_reason_and_does_not_hide_the_size(scene):
