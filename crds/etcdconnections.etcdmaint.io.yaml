@@ -540,7 +540,7 @@ spec:
                       memorySource:
                         description: >-
                           Stated is the spec, Measured is the chart's Job, and Pod is the limit of etcd's
-                          container. OtherMember means that the smallest size of another member stands in.
+                          container or Pod. OtherMember means that the smallest size of another member stands in.
                         type: string
                         enum: [Stated, Measured, Pod, OtherMember]
                       volume:
@@ -555,8 +555,16 @@ spec:
                         description: As memorySource. Pod is the capacity of the Pod's claim.
                         type: string
                         enum: [Stated, Measured, Pod, OtherMember]
+                      logVolumeBytes:
+                        description: The capacity of the Pod's separate volume for its write-ahead log, if it has one.
+                        type: integer
+                        format: int64
                       snapshotCount:
                         description: Its --snapshot-count; absent if etcd's default is assumed.
+                        type: integer
+                        format: int64
+                      maxWals:
+                        description: Its --max-wals; absent unless that keeps more files than etcd's default.
                         type: integer
                         format: int64
                       measuredAt:

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.etcd.host import Host, HostCapacity
+from etcdmaint.etcd.host import Host, HostCapacity, LogVolume
 from etcdmaint.etcd.target import SettingNames
 from etcdmaint.protection.unknown_sizes import UnknownSizes
 from tests.unit.defrag.pretended import BEGINNING, MIB, QUOTA, timeless
@@ -80,6 +80,13 @@ def test_an_old_record_is_called_stale_and_stays_in_force(scene, hours, stated, 
     )
     message = scene.protector.condition.message
     assert (sentence in message, "stale" in message) == (is_stale, is_stale)
+
+
+@pytest.mark.parametrize(("stated", "reason"), [(None, "SizeUnknown"), (100 * GIB, "Protected")])
+def test_a_log_on_a_volume_of_unknown_size_makes_the_volume_unknown(scene, stated, reason):
+    host = Host(volume=HostCapacity(100 * GIB, SizeSource.POD), log_volume=LogVolume())
+    state(scene, volume_size=stated, hosts={2: host})
+    assert timeless(scene.step(BOTH)) == reason
 
 
 def test_another_obstacle_keeps_its_reason_and_does_not_hide_the_size(scene):

@@ -215,6 +215,26 @@ async def test_a_folder_that_does_not_have_all_of_the_data_is_not_measured(pod, 
     assert (record.memory, record.volume) == (MEMORY, None)
 
 
+@pytest.mark.parametrize(
+    ("name", "flags", "mounts", "max_wals", "is_separate"),
+    [
+        ("kubeadm", (), {}, None, False),
+        ("kubeadm", ("--max-wals=0", "--wal-dir=/data/member/wal"), {}, 0, False),
+        ("kubeadm", ("--wal-dir=/wal",), {"/wal": "/mnt/wal"}, None, True),
+        ("kubeadm", (), {"/data/member/wal": "/mnt/wal"}, None, True),
+        ("k3s", ("--max-wals=128", "--wal-dir=/mnt/wal"), {}, 128, True),
+    ],
+)
+async def test_the_record_says_where_the_log_is_and_how_much_of_it_is_kept(
+    pod, name, flags, mounts, max_wals, is_separate
+):
+    record = await pod.install(name, *flags, mounts=mounts).record()
+    host = (await read(text_of(record.model_dump(mode="json", by_alias=True, exclude_none=True))))[
+        255
+    ]
+    assert (host.max_wals, host.log_volume is not None) == (max_wals, is_separate)
+
+
 async def test_another_folder_is_measured_once_it_is_mounted(pod):
     pod.install("kubeadm", data="/mnt/etcd").mounted = "/mnt/etcd"
     assert (await pod.record()).volume.bytes == VOLUME

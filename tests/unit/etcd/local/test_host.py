@@ -6,12 +6,13 @@ the kernel's cgroup-v1/memory.rst and cgroup-v2.rst.
 
 import os
 import shutil
-from pathlib import PurePath
+import time
+from pathlib import Path, PurePath
 from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.etcd.host import MeasuredRaftLog
+from etcdmaint.etcd.host import HostCapacity, LogVolume, MeasuredRaftLog
 from etcdmaint.etcd.local.disk import LocalMember
 from etcdmaint.etcd.local.host import LocalHosts
 from tests.unit.health.observations import MIB, status
@@ -271,3 +272,49 @@ def test_the_log_leaves_out_older_segments_and_what_is_only_allocated(host, snap
 
 def test_a_log_that_cannot_be_read_is_not_known(host):
     assert host.measure().measure_log() is None
+
+
+@pytest.mark.parametrize(
+    ("flag", "count"), [("0", 0), ("1", None), ("5", None), ("6", 6), ("-1", None), ("", None)]
+)
+def test_a_max_wals_counts_if_it_keeps_more_than_the_default(host, flag, count):
+    host.start(7, "etcd", 300, f"--max-wals={flag}")
+    assert host.measure().max_wals == count
+
+
+@pytest.mark.parametrize(
+    ("flag", "segments", "segment_age", "snapshot", "snapshot_age", "count"),
+    [
+        (5, 6, 70, 150, 70, 0),
+        (6, 7, 70, 150, 70, 0),
+        (6, 6, 70, 150, 70, 6),
+        (5, 5, 70, 150, 70, None),
+        pytest.param(5, 6, 40, 150, 70, None, id="the surplus is new"),
+        pytest.param(5, 20, 70, 1950, 40, None, id="the snapshot is new"),
+        pytest.param(5, 20, 70, 50, 70, None, id="etcd needs them all"),
+    ],
+)
+def test_segments_that_etcd_should_have_removed_disprove_the_flag(
+    host, flag, segments, segment_age, snapshot, snapshot_age, count
+):
+    host.start(7, "etcd", 300, f"--max-wals={flag}")
+    ages = {f"wal/{n:016x}-{100 * n:016x}.wal": segment_age for n in range(segments)}
+    for name, age in {**ages, f"snap/{2:016x}-{snapshot:016x}.snap": snapshot_age}.items():
+        host.write(path := f"7/{FILES}/data/member/{name}", "")
+        os.utime(host.proc / path, (0, time.time() - age))
+    assert host.measure().max_wals == count
+
+
+@pytest.mark.parametrize(("device", "blocks"), [(1, 99), (2, 99), (2, 0)])
+def test_a_log_on_another_device_has_its_own_volume(host, monkeypatch, device, blocks):
+    for name in ("snap/db", "wal/0.tmp"):
+        host.write(f"7/{FILES}/data/member/{name}", "x")
+    snap, wal = host.etcd.folders
+    taken = 512 * (wal / "0.tmp").stat().st_blocks
+    folders = {snap: SimpleNamespace(st_dev=1), wal: SimpleNamespace(st_dev=device)}
+    stat = Path.stat
+    monkeypatch.setattr(Path, "stat", lambda path, **how: folders.get(path) or stat(path, **how))
+    volumes = {wal: SimpleNamespace(f_frsize=MIB, f_blocks=blocks, f_bfree=7, f_bavail=7)}
+    monkeypatch.setattr(os, "statvfs", volumes.get)
+    own = LogVolume(HostCapacity(7 * MIB + taken, "Measured"), taken) if blocks else LogVolume()
+    assert host.measure().log_volume == (own if device == 2 else None)

@@ -1,18 +1,19 @@
 """The three rules. Each scene passes by one of them, and is held as soon as that one fails."""
 
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.etcd.host import Host, HostCapacity, MeasuredRaftLog
+from etcdmaint.etcd.host import Host, HostCapacity, LogVolume, MeasuredRaftLog
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.raft_log import RaftLog, RaftLogCounters
-from etcdmaint.etcd.target import ControllerDeadline, Target
+from etcdmaint.etcd.target import ControllerDeadline, SettingNames, Target
 from etcdmaint.health.room.fill_model import FillingWrites, NextFill
-from etcdmaint.health.room.next_fill import overloads
+from etcdmaint.health.room.next_fill import describe_overload, overloads
 from tests.unit.health.observations import member, observation, status
 
 KB, MIB, GIB = 1000, 1 << 20, 1 << 30
@@ -125,10 +126,109 @@ def test_the_heap_bounds_less_of_a_log_with_a_larger_count():
     assert lacks(FillingWrites(MIB), metrics=page(GIB, log=3 * GIB), **sizes) == ["disk 1"]
 
 
-@pytest.mark.parametrize(("wal", "found"), [(3, []), (4, ["disk 1"]), (0, [])])
+@pytest.mark.parametrize(("wal", "found"), [(3, []), (4, ["disk 1"]), (0, ["disk 1?"])])
 def test_a_measured_log_needs_no_metrics(wal, found):
     disk = MeasuredDisk((6 - wal) * GIB if wal else 0, wal * GIB)
     assert lacks(FillingWrites(MIB), volume_size=None, measure_disk=lambda _: disk) == found
+
+
+def with_log_volume(size, source=SizeSource.MEASURED, wal=None):
+    return Host(
+        log_volume=LogVolume(size and HostCapacity(int(size * GIB), source), wal and wal * GIB)
+    )
+
+
+@pytest.mark.parametrize(
+    ("entry", "size", "wal", "found"),
+    [
+        pytest.param(MIB, 4.5, 3, [], id="one more fill fits, and needs no room for the file"),
+        (MIB, 4.25, 3, ["disk 1"]),
+        pytest.param(250 * KB, 3, 3, [], id="the longest log fits"),
+        pytest.param(KB, 1, 1, [], id="NOSPACE lets in as much"),
+    ],
+)
+@pytest.mark.parametrize("flags", [frozenset(), frozenset({"volume_size"})])
+def test_a_log_is_judged_by_its_own_volume(entry, size, wal, found, flags):
+    scene = {
+        "measure_disk": lambda _: MeasuredDisk(free_bytes=GIB),
+        "measure_host": lambda _: with_log_volume(size, wal=wal),
+        "fields_set_by_flags": flags,
+    }
+    assert lacks(FillingWrites(entry), **scene) == found
+
+
+@pytest.mark.parametrize(
+    ("claim", "stated", "found"),
+    [
+        (2, None, []),
+        (1.5, None, ["disk 1", "disk 2"]),
+        (None, None, ["disk 1?", "disk 2?"]),
+        (None, 8, []),
+        pytest.param(None, 4, ["disk 1", "disk 2"], id="the file may share a stated volume"),
+    ],
+)
+def test_the_claim_of_the_file_says_nothing_of_a_log_elsewhere(claim, stated, found):
+    """The second member's Pod is not found, so the first stands for it."""
+    host = replace(
+        with_log_volume(claim, SizeSource.POD), volume=HostCapacity(AMPLE, SizeSource.POD)
+    )
+    scene = {"hosts": {1: host}, "volume_size": stated and stated * GIB}
+    assert lacks(FillingWrites(MIB), [NEW, NEW], page(GIB, log=GIB // 2), **scene) == found
+
+
+@pytest.mark.parametrize(("host", "found"), [(Host(), []), (with_log_volume(None), ["disk 1"])])
+def test_the_quota_does_not_fill_a_stated_volume_that_may_have_only_the_log(host, found):
+    fill = NextFill(GIB, GIB, writes_without_action=100 * MIB)
+    scene = {"hosts": {1: host}, "volume_size": int(2.2 * GIB), "fill": fill}
+    scene["change"] = {1: status(1, version=NEW, db_size=GIB)}
+    assert lacks(FillingWrites(MIB), metrics=page(GIB, log=GIB), **scene) == found
+
+
+def test_a_stated_volume_that_has_room_only_for_the_file_does_not_end_the_check():
+    assert lacks(FillingWrites(MIB), metrics=page(GIB), volume_size=QUOTA + MIB) == ["disk 1"]
+
+
+def test_a_hold_names_the_logs_volume_and_the_flag_and_no_field_that_would_not_help():
+    host = replace(with_log_volume(1, wal=1), max_wals=0)
+    target = Target(seeds=(), volume_size=AMPLE, memory_size=AMPLE, hosts={1: host})
+    seen = observation(members=(member(1),), statuses={1: status(1, db_size=QUOTA)})
+    (found,) = overloads(target, seen, QUOTA, HALF_FULL, FillingWrites(KB))
+    assert describe_overload(found, SettingNames()).endswith(
+        "could fill the 1Gi (measured) of the separate volume for its write-ahead log, of which --max-wals "
+        "keeps more than the usual 5 files. Stop the client that fills etcd, and run `etcdmaint rescue`"
+    )
+
+
+@pytest.mark.parametrize(
+    ("max_wals", "wal", "found"),
+    [
+        pytest.param(None, 4, [], id="a long log is no hold with etcd's default"),
+        (0, 4, ["disk 1"]),
+        pytest.param(0, 3, [], id="one more fill fits"),
+        (128, 4, ["disk 1"]),
+        pytest.param(64, 4, [], id="all that etcd keeps fits"),
+    ],
+)
+def test_small_values_fill_a_volume_if_etcd_keeps_more_segments(max_wals, wal, found):
+    disk = MeasuredDisk(int((5.75 - wal) * GIB), wal * GIB)
+    scene = {"hosts": {1: Host(max_wals=max_wals)}, "measure_disk": lambda _: disk}
+    assert lacks(FillingWrites(KB), **scene) == found
+
+
+@pytest.mark.parametrize(
+    ("source", "started", "logged", "found"),
+    [
+        (SizeSource.MEASURED, 900, 3, []),
+        (SizeSource.MEASURED, 900, 4, ["disk 1"]),
+        pytest.param(SizeSource.MEASURED, 1100, 1, ["disk 1"], id="it has restarted since"),
+        pytest.param(SizeSource.POD, 900, 1, ["disk 1"], id="a claim also has the older log"),
+    ],
+)
+def test_a_log_that_is_never_cut_is_bounded_only_since_a_record(source, started, logged, found):
+    volume = HostCapacity(8 * GIB, source, datetime.fromtimestamp(1000, UTC))
+    metrics = MemberMetrics(raft_log=RaftLog(logged * GIB), process_start_unix_time=started)
+    hosts = {1: Host(volume=volume, max_wals=0)}
+    assert lacks(FillingWrites(KB), metrics=metrics, hosts=hosts) == found
 
 
 def measuring(log):

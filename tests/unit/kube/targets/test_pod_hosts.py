@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS, ConnectionMember
 from etcdmaint.api.custom_resources.defrag import ClusterRef
 from etcdmaint.api.names import MEMORY_SIZE_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind, SizeSource
@@ -13,7 +13,7 @@ from etcdmaint.etcd.types import Member
 from etcdmaint.kube.client import Forbidden, Unavailable
 from etcdmaint.kube.pods.volume import CLAIMS
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS, PODS
-from etcdmaint.kube.targets import pod_hosts
+from etcdmaint.kube.targets import host_status, pod_hosts
 from etcdmaint.kube.targets.clusters import TargetFinder
 from etcdmaint.kube.targets.cozystack import read_cluster
 from tests.unit.kube.fakes import FakeApi
@@ -162,6 +162,55 @@ async def test_the_limit_of_the_whole_pod_counts_too(scene, container, whole, ap
     pod["spec"] |= limited(whole)
     pod["status"] = limited(applied)
     assert await scene.read() == {1: (memory, 8)}
+
+
+def with_log_on(scene, volume, flag="--wal-dir=/wal/etcd", mount="/wal"):
+    """Run a Pod that mounts this volume too. The claim `wal` has 1Gi."""
+    pod = scene.run(kamaji("etcd-0"))
+    claim = claim_of(pod, "1Gi")
+    claim["metadata"]["name"] = "wal"
+    scene.put(CLAIMS, claim)
+    etcd_of(pod)["command"].append(flag)
+    etcd_of(pod)["volumeMounts"].append({"name": "wal", "mountPath": mount})
+    pod["spec"]["volumes"].append({"name": "wal", **volume})
+
+
+WAL_CLAIM = {"persistentVolumeClaim": {"claimName": "wal"}}
+
+
+@pytest.mark.parametrize(
+    ("volume", "how", "memory", "log"),
+    [
+        (WAL_CLAIM, {}, 2, GIB),
+        (WAL_CLAIM, {"flag": "--wal-dir=", "mount": "/var/run/etcd/member/wal"}, 2, GIB),
+        (WAL_CLAIM, {"flag": "--wal-dir=/var/run/etcd/wal"}, 2, "with the data"),
+        (WAL_CLAIM, {"flag": "--wal-dir=/on/no/volume"}, 2, None),
+        ({"emptyDir": {}}, {}, 2, None),
+        ({"emptyDir": {"medium": "Memory", "sizeLimit": "512Mi"}}, {}, 1.5, GIB // 2),
+    ],
+)
+async def test_a_separate_log_has_the_size_of_its_own_volume(scene, volume, how, memory, log):
+    with_log_on(scene, volume, **how)
+    assert await scene.read() == {1: (memory, 8)}
+    found = scene.target.hosts[1].log_volume
+    assert (found.size and found.size.bytes if found else "with the data") == log
+
+
+async def test_the_logs_volume_stays_while_its_claim_cannot_be_read(scene):
+    with_log_on(scene, WAL_CLAIM)
+    await scene.read()
+    scene.faults[CLAIMS.plural] = Unavailable("etcd is full")
+    await scene.read()
+    assert scene.target.hosts[1].log_volume.size.bytes == GIB
+
+
+async def test_a_successor_learns_of_the_log_from_the_status(scene):
+    with_log_on(scene, WAL_CLAIM, "--max-wals=0", "/var/run/etcd/member/wal")
+    await scene.read()
+    host = scene.target.hosts[1]
+    (entry,) = host_status.to_status({1: host}, [ConnectionMember(member_id=1)])
+    assert (entry.to_wire()["maxWals"], entry.to_wire()["logVolumeBytes"]) == (0, GIB)
+    assert host_status.hosts_sized_by_pods([entry]) == {1: host}
 
 
 async def test_no_secret_or_config_map_of_a_pod_is_read(scene):
