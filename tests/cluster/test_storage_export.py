@@ -164,12 +164,15 @@ def test_a_deleted_namespace_comes_back_as_it_was(plane, tmp_path, capsys, monke
 
     from_history = storage("export", live, "-nshop", "--before-deletion=namespace/shop")
     assert from_history.out == storage("export", file, "-nshop").out
+    assert "the cluster must have crd/carts.example.com." in from_history.err
     assert "pods (2), replicasets.apps (1)" in from_history.err
     assert "kind: Secret" not in from_history.out
     assert from_history.out.count("nodePort:") == from_history.out.count("clusterIP:") == 1
 
     folder = tmp_path / "export"
-    storage("export", file, "-nshop", "--include=secrets", f"--output-dir={folder}")
+    storage(
+        "export", file, "-nshop", "--include=secrets", "--dependencies", f"--output-dir={folder}"
+    )
     # Nothing of the controllers, and not the CRD that has no objects.
     assert len(list(folder.iterdir())) == len(before) - 1
     first = plane.kubectl("apply", f"-f{folder}", check=False)
