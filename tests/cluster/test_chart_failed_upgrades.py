@@ -93,13 +93,13 @@ def test_a_job_that_is_superseded_while_it_runs_changes_nothing(team, monkeypatc
     team.sync(mode("observe"))
     team.helm("upgrade", "x", str(CHART), mode("protect"))
     (job,) = jobs(team)
-    real = store.require_own_etcd
+    real = store.require_crd
 
     async def slow(*arguments):
         await real(*arguments)
         team.helm("rollback", "x")
 
-    monkeypatch.setattr(store, "require_own_etcd", slow)
+    monkeypatch.setattr(store, "require_crd", slow)
     said = team.run(job)
     assert (said.code, team.settings()) == (0, {})
     assert "has superseded it" in said.err

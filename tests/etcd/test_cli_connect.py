@@ -18,6 +18,8 @@ from .commandline import endpoints
 
 pytestmark = pytest.mark.etcd
 
+PRINT = ("--name=shop/etcd", "-o", "yaml")
+
 
 def access_to(cluster: EtcdCluster) -> list[str]:
     """The flags for a cluster with TLS."""
@@ -32,7 +34,7 @@ def test_the_members_own_addresses_and_the_certificates_are_printed(
     cluster = etcd_cluster_factory(
         size=2, tls=tls, advertise=lambda _, url: [url, url.replace("127.0.0.1", "cp.example")]
     )
-    said = etcdmaint("connect", *access_to(cluster), "-o", "yaml")
+    said = etcdmaint("connect", *access_to(cluster), *PRINT)
     assert said.code == 0, said.err
     assert "private key" in said.err
     authority, client, connection = yaml.safe_load(said.out)["items"]
@@ -40,7 +42,6 @@ def test_the_members_own_addresses_and_the_certificates_are_printed(
     assert base64.b64decode(client["data"]["tls.key"]) == tls.client_key_file.read_bytes()
     assert connection["spec"] == {
         "endpoints": sorted(url.replace("127.0.0.1", "cp.example") for url in cluster.client_urls),
-        "kubernetesStorage": {"prefix": "/registry"},
         "tls": {
             "caSecretRef": {"name": authority["metadata"]["name"], "key": "ca.crt"},
             "clientCertSecretRef": {"name": client["metadata"]["name"]},
@@ -53,7 +54,7 @@ def test_members_that_advertise_only_their_own_host_are_not_written_down(
 ) -> None:
     """As k0s has them: no Pod would reach them."""
     cluster = etcd_cluster_factory(size=1)
-    said = etcdmaint("connect", endpoints(cluster), "-o", "yaml")
+    said = etcdmaint("connect", endpoints(cluster), *PRINT)
     assert (said.code, said.out) == (1, "")
     assert f"advertises {cluster.client_urls[0]}, which no Pod can reach" in one_sentence(said)
 
@@ -66,7 +67,7 @@ def test_a_member_that_is_down_is_told_and_written_down_all_the_same(
     )
     down = cluster.followers()[0]
     down.kill()
-    said = etcdmaint("connect", endpoints(cluster), "-o", "yaml", "--dial-timeout=5s")
+    said = etcdmaint("connect", endpoints(cluster), *PRINT, "--dial-timeout=5s")
     assert said.code == 0, said.err
     assert f"member {down.name} does not answer" in said.err
     (connection,) = yaml.safe_load(said.out)["items"]
