@@ -9,3 +9,7 @@ crds:
     gone:
       - EtcdDefrag/v1alpha2.spec | leaderTransfer:default=Always
       - EtcdDefragPolicy/v1alpha2.spec | leaderTransfer:default=Always
+json:
+  - step: Give `connect` a `--name` for an etcd that is not proven to be this cluster's own.
+    gone:
+      - connect --policy {etcd} {map} {cacert} {cert} {client_key} $
