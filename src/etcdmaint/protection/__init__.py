@@ -8,5 +8,5 @@ A step calls `readiness.py` while etcd accepts writes, and `rescue_attempt.py` u
 - It is full: `rescue/`.
 
 `sampler.py` reads the sizes and alarms, `contents.py` samples the values, and `incidents.py` records what was
-done. `outlook.py` says what protection would absorb while it is off.
+done. `writer_search.py` names the writer. `outlook.py` says what protection would absorb while it is off.
 """

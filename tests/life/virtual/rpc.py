@@ -381,6 +381,7 @@ class _Call:
             compact_revision=self.too_late,
             canceled=bool(self.too_late),
             events=[Message(type=int(not kv.version), kv=kv) for kv in found],
+            fragment=False,
         )
         self.accept(answer)
         return answer

@@ -358,6 +358,17 @@ async def test_what_an_event_tells(told: list[bytes | None], revision: int, vers
         assert (progress.revision, progress.key_version) == (revision, version)
 
 
+async def test_a_watch_does_not_wait_for_a_round_and_then_begin_in_the_past() -> None:
+    store = WatchedStore(revision=41)
+    async with compacting(store) as (world, _):
+        await world.clock.advance(1)
+        store.txn = lambda *_, **__: asyncio.Event().wait()
+        await world.clock.advance(INTERVAL)
+        store.end_watch()
+        await world.clock.advance(2)
+        assert (len(store.started_at), store.watches) == (2, 1)
+
+
 async def test_a_key_without_a_revision_is_read_again_each_second_and_not_watched() -> None:
     """One that is not there is watched."""
     store = WatchedStore(revision=41)

@@ -144,4 +144,4 @@ async def test_the_latest_changes_count_by_revision_and_as_far_as_they_were_read
     monkeypatch.setattr(past_writes, "latest_changes", latest_changes)
     history = History(revision=9, compacted_revision=1, key_version=0, key_revision=None)
     monkeypatch.setattr(past_writes, "read_history", AsyncMock(return_value=history))
-    assert await read_past_writes(None) == PastWrites(150, 8)
+    assert await read_past_writes(AsyncMock()) == PastWrites(150, 8)

@@ -129,7 +129,9 @@ class VersionedEtcd:
         self.loads.append(sum(len(each.value) for each in loaded))
 
         async def batches():
-            yield SimpleNamespace(events=[SimpleNamespace(kv=each) for each in loaded[:1000]])
+            yield SimpleNamespace(
+                events=[SimpleNamespace(kv=each) for each in loaded[:1000]], is_continued=False
+            )
 
         yield batches()
 

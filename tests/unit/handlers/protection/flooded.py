@@ -113,7 +113,8 @@ class Etcd:
     async def watch(self, *_, start_revision, **__):
         async def batches():
             yield SimpleNamespace(
-                events=[SimpleNamespace(kv=kv) for kv in self.log[start_revision:]]
+                events=[SimpleNamespace(kv=kv) for kv in self.log[start_revision:]],
+                is_continued=False,
             )
 
         yield batches()

@@ -3,14 +3,20 @@
 import random
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
+from etcdmaint.api.custom_resources.protection import IncidentCause
+from etcdmaint.compaction.manual import History
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis.measuring import latest_writer
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.protection.brakes import key_changes
+from etcdmaint.protection.entry_sizes import past_writes
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import WriteActivity, follow
-from etcdmaint.storage.writes.latest_changes import latest_changes
+from etcdmaint.storage.writes.latest_changes import MAX_CHANGE_BYTES, latest_changes
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 MIB = 1 << 20
@@ -47,7 +53,9 @@ class Member(FakeEtcd):
 
 
 def batch(changes):
-    return SimpleNamespace(events=[SimpleNamespace(kv=each) for each in changes])
+    return SimpleNamespace(
+        events=[SimpleNamespace(kv=each) for each in changes], is_continued=False
+    )
 
 
 async def windows(member, **how):
@@ -60,21 +68,83 @@ async def test_no_step_loads_more_than_48_mib_however_many_small_writes_follow_t
         member = Member()
         member.beat(100, LARGE)
         member.beat(small, bytes(random.randrange(8000)))
-        assert (await windows(member, bounded=True))[-1] > small
+        assert (await windows(member))[-1] > small
         assert max(member.loads) <= 48 * MIB
 
 
-async def test_protection_has_a_thousand_revisions_after_five_steps():
+async def test_a_reading_that_is_enough_ends_after_five_steps():
     member = Member()
     member.beat(1200)
-    assert await windows(member) == [4, 16, 64, 256, 1000]
-    assert (await windows(member, bounded=True))[-1] == 1000
+    assert await windows(member, is_enough=bool) == [4, 35, 66, 97, 128]
+    assert (await windows(member))[-1] == 1000
+
+
+async def test_large_values_are_loaded_only_up_to_the_limit():
+    member = Member()
+    member.beat(100, LARGE)
+    assert await windows(member, is_enough=bool) == [4]
+    await windows(member)
+    assert max(member.loads) <= MAX_CHANGE_BYTES
+
+
+async def test_a_mass_deletion_is_received_only_up_to_the_limit():
+    member, sent = Member(), []
+    member.beat(5)
+
+    async def fragments(_):
+        for _ in range(100):
+            sent.append(batch([KeyValue(bytes(824), b"", 0, 0, member.revision)] * 1024))
+            sent[-1].is_continued = True
+            yield sent[-1]
+
+    member.batches = fragments
+    assert (await windows(member), len(sent)) == ([8 * 1024], 8)
+
+
+@pytest.fixture
+def after_a_burst(monkeypatch):
+    """A burst of 150 MiB, and 300 small writes."""
+    member = Member()
+    member.beat(700)
+    for _ in range(100):
+        member.write(b"/prices/table", LARGE)
+    member.beat(300)
+    history = AsyncMock(side_effect=lambda _: History(member.revision, 0, 0, 0))
+    for module in (key_changes, latest_writer, past_writes):
+        monkeypatch.setattr(module, "read_history", history)
+    member.status = AsyncMock(return_value=SimpleNamespace(db_size_in_use=150 * MIB))
+    yield member
+    assert max(member.loads) <= 48 * MIB
+
+
+async def test_the_writer_of_a_burst_is_named_behind_small_writes(after_a_burst):
+    assert (await latest_writer.latest_writer(after_a_burst, "/registry")).resource == "/prices/"
+
+
+async def test_the_size_of_a_bursts_writes_is_seen_behind_small_ones(after_a_burst):
+    assert (await past_writes.read_past_writes(after_a_burst)).latest_bytes_per_revision > 20_000
+
+
+async def test_a_sample_takes_five_steps_and_a_search_goes_on(after_a_burst):
+    await key_changes.read_changes(after_a_burst)
+    assert len(after_a_burst.loads) == 5
+    found, _ = await key_changes.read_changes(
+        after_a_burst, is_found=lambda _: False, in_use=150 * MIB
+    )
+    assert found[0].key == b"/prices/table"
+
+
+@pytest.mark.parametrize(("live", "named"), [(0, "earlier"), (150 * MIB, "/shop/")])
+async def test_nobody_waits_for_a_long_search_if_the_writer_is_known(after_a_burst, live, named):
+    earlier = IncidentCause(resource="earlier", percent=99)
+    cause = await latest_writer.latest_writer(after_a_burst, "/registry", live, earlier)
+    assert (cause.resource, len(after_a_burst.loads)) == (named, 5)
 
 
 async def test_what_is_written_between_the_steps_counts_too():
     member = Member()
     member.beat(1000)
-    async for _ in latest_changes(member, member.revision, 1000, bounded=True):
+    async for _ in latest_changes(member, member.revision, 1000):
         member.burst(2)
     assert max(member.loads) < 12 * MIB
 
