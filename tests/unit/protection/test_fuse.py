@@ -440,11 +440,14 @@ def test_a_writer_of_the_smaller_part_is_not_named(scene):
         pytest.param(25, True, False, id="the regular round would be left out"),
     ],
 )
-def test_a_hold_makes_up_for_a_regular_round_and_costs_no_other(scene, pause, needs_room, makes_up):
+@pytest.mark.parametrize("interval", [300, 0], ids=["stated", "noticed"])
+def test_a_hold_makes_up_for_a_regular_round_and_costs_no_other(
+    scene, pause, needs_room, makes_up, interval
+):
     on_volume(scene, 8192)
     with_log(scene, 5200)
     scene.values = ValueSizes.from_size_counts([(MIB, 300)])
-    allowed = AllowedActions(Retention(75, 10, 300, needs_room))
+    allowed = AllowedActions(Retention(75, 10, interval, needs_room))
 
     async def main():
         for percent in range(15, 100, 3):
