@@ -249,8 +249,8 @@ spec:
                 memorySize:
                   description: >-
                     The memory that each member can have, including what it uses already. Quota protection
-                    stops making room for a writer that would exhaust it. If the memory is also measured, the
-                    smaller size counts. From 1Mi to 1Ei.
+                    stops making room for a writer that would exhaust it, and no defragmentation may
+                    need more. If the memory is also measured, the smaller size counts. From 1Mi to 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:

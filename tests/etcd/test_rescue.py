@@ -281,12 +281,13 @@ def test_another_client_that_holds_the_cluster_is_respected(
 
 
 def test_live_data_is_said_to_be_live(rescue, etcd_cluster_factory: EtcdClusterFactory) -> None:
-    """Nothing that it may drop: the alarm stays, with what to do."""
+    """Dropping history would not help, so it stays, and the command says what to do."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill_with_values(cluster, lambda batch, n: b"/registry/pods/default/k%d-%d" % (batch, n))
     done = rescue(cluster, "--yes")
     assert done.code == 4
-    assert "NOSPACE stays armed" in done.err
+    assert "a rescue would leave NOSPACE armed" in done.err
+    assert (compacted_to(cluster.members[0]) <= 0, cluster.members[0].defrag_count()) == (True, 0)
     assert "raise --quota-backend-bytes" in done.err
     assert "pods" in done.out.split("What fills etcd now")[1]
     assert "NOSPACE" in alarms(cluster)

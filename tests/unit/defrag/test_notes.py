@@ -15,6 +15,7 @@ from etcdmaint.errors import RPCTimeout
 from etcdmaint.handlers.runtime.run_status import read_run_state, status_from_state
 from etcdmaint.handlers.runtime.stored_notes import BEGINNINGS
 from etcdmaint.health.control_plane.probes import Probe, Probes
+from etcdmaint.health.room import defrag_memory
 from tests.unit.defrag.pretended import (
     BEGINNING,
     QUOTA,
@@ -133,7 +134,7 @@ def test_a_successor_recovers_from_the_status_what_the_run_knew(scene):
 def test_the_words_of_each_note_can_be_read_from_a_status():
     """If this fails after a note was reworded, add its beginning to `BEGINNINGS`."""
     source = "".join(path.read_text() for path in Path(defrag.__file__).parent.rglob("*.py"))
-    source = source.replace("{CUT_OFF}", CUT_OFF)
+    source = source.replace("{CUT_OFF}", CUT_OFF) + Path(defrag_memory.__file__).read_text()
     readable = {
         reason
         for beginning, reason in BEGINNINGS.items()

@@ -292,6 +292,7 @@ TABLES = {
     releases("latest patch.*Finish.*downgrade cancel"): "KnownDefects SameRelease DowngradeEnabled",
     corrupt("whose data differs"): "CorruptAlarm",
     removed(): "NotStarted",
+    Followed("test_a_rescue_waits_for_the_memory_that_it_names"): "InsufficientMemory",
     API_SERVER: "Paused",
     EXPIRED: "CertificateExpired",
     STOPPED: "ConnectionRefused",
@@ -304,13 +305,15 @@ TABLES = {
 # What `rescue` advises by itself, for each `return` of these functions.
 RESCUE = {
     "unsafe_version_advice": [unsafe("run this again with")],
-    "_other_cause_advice": [
+    "advise_on_nospace": [
         Followed("test_a_member_that_runs_out_of_reach_is_named_and_stopped"),
         learner("etcdutl defrag", True),
-        AGAIN,
-        SMALLER,
+        "It passes on the advice of the next function.",
     ],
-    "_live_data_advice": [Followed("test_the_live_data_of_another_application_is_never_purged")],
+    "advise_on_files": [
+        SMALLER,
+        Followed("test_the_live_data_of_another_application_is_never_purged"),
+    ],
 }
 
 

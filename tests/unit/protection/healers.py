@@ -1,6 +1,7 @@
 """Healers that share a pretended full etcd."""
 
 import contextlib
+from dataclasses import dataclass, replace
 
 import pytest
 
@@ -16,8 +17,12 @@ from tests.unit.protection.rescues import FakeHistory, full
 TAKEOVER = 120
 
 
+@dataclass(eq=False)
 class Replica(Rival):
     """Needs no Lease, so only the tickets can stop it."""
+
+    def __post_init__(self):
+        self.target = replace(self.target, memory_size=1 << 50)
 
     @property
     def leads(self):

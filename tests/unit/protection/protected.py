@@ -36,6 +36,7 @@ class Protected(HistoryScene):
         for owner, name in (
             (ValueSizeCache, "live_bytes"),
             (LiveDataMeter, "estimate"),
+            (LiveDataMeter, "upper_estimate"),
             (LiveDataMeter, "measure"),
         ):
             monkeypatch.setattr(owner, name, self._answer("live"))

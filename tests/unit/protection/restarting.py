@@ -33,5 +33,13 @@ async def beside(*events):
         task.cancel()
 
 
+async def in_its_turn(world, member, after, away, times=1):
+    for asked in range(1, times + 1):
+        while member.asked < asked:  # noqa: ASYNC110 - the model has no event for it
+            await asyncio.sleep(0.1)
+        await asyncio.sleep(after)
+        await world.power_cut(member, away)
+
+
 def sizes(world):
     return [member.db_size // MIB for member in world.members.values()]

@@ -16,7 +16,15 @@ The checks of points 2 and 3 share one context object, which is not cleared betw
 stores something in its context for later ones is marked with "sets", and must stay before them.
 """
 
-from etcdmaint.defrag.checks import cluster, duration, good_moment, last_moment, leader, member
+from etcdmaint.defrag.checks import (
+    cluster,
+    duration,
+    good_moment,
+    last_moment,
+    leader,
+    member,
+    memory,
+)
 from etcdmaint.defrag.checks.context import (
     CheckContext,
     Checks,
@@ -69,6 +77,8 @@ MEMBER_IS_DUE: Checks[MemberCheckContext] = (
     member.defragmentation_wanted,
     member.room_on_disk,
     member.room_in_quota,
+    memory.room_in_memory,
+    memory.no_death_by_memory,
     member.read_earlier_turns,  # always passes; sets `earlier_turns` for the next two
     member.room_beside_leftover,
     duration.within_time_limit,  # sets `expected_defrag_seconds`

@@ -455,7 +455,7 @@ async def read(text, connection="kube-etcd", authority="kube-etcd-ca", namespace
 
 @pytest.mark.parametrize("authority", ["kube-etcd-ca", "own"])
 async def test_version_1_is_read_also_beside_a_users_own_secret(authority):
-    memory, disk = HostCapacity(1, "Measured", NOW), HostCapacity(5, "Measured", NOW)
+    memory, disk = HostCapacity(1, "Measured", NOW, heap_goal=3), HostCapacity(5, "Measured", NOW)
     host = Host(memory=memory, volume=disk, snapshot_count=4, memory_with_api_server=2)
     assert await read(text_of(VERSION_1 | {"later": 1}), authority=authority) == {255: host}
 

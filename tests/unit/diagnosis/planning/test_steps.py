@@ -48,7 +48,7 @@ def test_every_advice_of_the_rescue_is_followed_or_has_a_reason():
         return isinstance(node, ast.Return) and ast.unparse(node) != "return ''"
 
     found = [*counted(rescue_report.__file__, advises), *counted(nospace_advice.__file__, advises)]
-    advice = {name: number for name, number in found if name.endswith("_advice")}
+    advice = {name: number for name, number in found if "advi" in name}
     assert advice == {name: len(listed) for name, listed in RESCUE.items()}
 
 

@@ -216,6 +216,7 @@ def test_of_k3s_only_the_growth_is_the_members_and_its_file_has_the_count(host):
     host.available(2000)
     assert host.sizes() == (4000, 4000)
     assert host.measure().snapshot_count == 10_000
+    assert host.measure().memory.heap_outside == 900 << 20
 
 
 @pytest.mark.parametrize(

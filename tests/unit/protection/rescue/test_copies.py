@@ -19,7 +19,7 @@ from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.clock import FakeClock
 from tests.unit.compaction.stepped import WatchedStore
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
-from tests.unit.protection.full_member import FullMember, judge_of
+from tests.unit.protection.full_member import FullMember, judge_of, live_data_of
 from tests.unit.protection.parts import GIB, TARGET, cluster_of, using
 from tests.unit.protection.protected import Protected
 
@@ -59,13 +59,8 @@ async def test_values_are_counted_unless_all_bytes_in_use_fit(
 async def test_the_copies_of_the_compaction_and_the_defragmentation_are_not_added(monkeypatch):
     target = replace(TARGET, volume_size=11 * GIB)
     judge, cluster = await judge_of(monkeypatch, 8, target)
-    live, counts = AsyncMock(return_value=LARGE.total_bytes), [AsyncMock(return_value=LARGE)]
-    assert (
-        await judge.find_before_compaction(
-            cluster, None, target, live, max_quota_share=HEADROOM_LIMIT, counts=counts
-        )
-        is None
-    )
+    live = live_data_of(estimate=LARGE.total_bytes, values=LARGE)
+    assert await judge.find_before_compaction(cluster, None, target, live, HEADROOM_LIMIT) is None
 
 
 def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_says(monkeypatch):

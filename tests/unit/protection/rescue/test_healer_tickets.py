@@ -129,9 +129,9 @@ def test_the_ticket_is_released_through_another_member_if_the_first_stops(prepar
     async def main():
         world = await prepared()
 
-        async def stopping(lock, member):
+        async def stopping(lock, member, **options):
             member._member.stopped |= lock.held
-            await release(lock, member)
+            await release(lock, member, **options)
 
         monkeypatch.setattr(TicketLock, "release_once", stopping)
         process, healer = healer_of(world)
@@ -160,7 +160,7 @@ def test_a_healer_that_another_overtakes_during_its_checks_reports_no_refusal(
         process, healer = healer_of(world)
         others = []
 
-        async def find_obstacle(_):
+        async def find_obstacle():
             others.append(asyncio.create_task(keep_healing(world, "b")))
             while not world.members[3].busy:
                 await process.sleep(0.1)

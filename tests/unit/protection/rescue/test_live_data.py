@@ -2,7 +2,7 @@
 
 import asyncio
 from dataclasses import replace
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -17,11 +17,9 @@ from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue import live_data
 from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from etcdmaint.storage.room import value_sizes
-from etcdmaint.storage.sampling.live_sample import sample_live
-from etcdmaint.storage.sampling.quick_sample import sample_quickly
 from tests.unit.clock import FakeClock
 from tests.unit.defrag.pretended import QUOTA, Rival, now, timeless
-from tests.unit.protection.full_member import FullMember, judge_of
+from tests.unit.protection.full_member import FullMember, judge_of, live_data_of
 from tests.unit.protection.healers import TAKEOVER, Replica, client, heal
 from tests.unit.protection.healers import prepared as prepared
 from tests.unit.protection.parts import GIB, SHORT_PROBE, TARGET, cluster_of, rescuer, using
@@ -30,15 +28,29 @@ from tests.unit.protection.rescues import full
 from tests.unit.storage.stores import Ranges, drawn_store
 
 
-def test_a_store_of_many_resources_is_not_read_before_its_compaction():
+def test_a_store_of_many_resources_is_sampled_once_before_its_compaction():
     async def main():
         keys = (b"/registry/a.io/kind%ds/a/%d" % divmod(n, 200) for n in range(14_000))
-        member = FullMember((key, 20_000) for key in keys)
-        assert await live_data.LiveDataMeter(FakeClock(), 5).estimate(member, Keyspace()) == 1
-        assert member.load["requests"] < 130
-        assert member.load["bytes"] < 25 << 20
+        member, live = (
+            FullMember((key, 20_000) for key in keys),
+            live_data.LiveDataMeter(FakeClock(), 5),
+        )
+        least = await live.estimate(member, Keyspace())
+        read = member.load["bytes"]
+        most = await live.upper_estimate(member, Keyspace())
+        assert member.load["bytes"] == read < least / 4
+        assert least < await live.measure(member) < most < 1.1 * least
 
     timeless(main())
+
+
+def test_leases_are_part_of_the_upper_estimate():
+    member = FullMember([(b"/app/key", 100)])
+    member.lease_count = AsyncMock(return_value=1_000_000)
+    assert (
+        timeless(live_data.LiveDataMeter(FakeClock(), 5).upper_estimate(member, Keyspace()))
+        > 10 << 20
+    )
 
 
 @pytest.mark.parametrize(
@@ -51,24 +63,22 @@ async def test_only_a_finished_rescue_of_this_outage_makes_the_next_one_count_fi
     monkeypatch.setattr(live_data, "read_compacted", AsyncMock(return_value=100))
     monkeypatch.setattr(live_data, "read_tickets", AsyncMock(side_effect=tickets))
     assert (
-        await live_data.LiveDataMeter(FakeClock(), 5).estimate(Ranges(), Keyspace()) == 0
+        await live_data.LiveDataMeter(FakeClock(), 5).estimate(FullMember(), Keyspace()) == 0
     ) == counts
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_a_quick_sample_that_ends_is_the_usual_sample(seed):
+def test_a_sample_that_a_busy_member_does_not_finish_rules_nothing_out():
     async def main():
-        member = FullMember(drawn_store(seed))
-        assert await sample_quickly(member, Keyspace()) == await sample_live(member, Keyspace())
+        began, member = now(), FullMember([(b"/app/key", 100)])
+        read = member.range
 
-    timeless(main())
+        async def slow(start, *arguments, **options):
+            await asyncio.sleep(0 if start.startswith((b"compact", b"etcdmaint")) else 60)
+            return await read(start, *arguments, **options)
 
-
-def test_a_quick_sample_waits_a_second_for_a_busy_member():
-    async def main():
-        began, member = now(), Mock(range=lambda *_, **__: asyncio.sleep(60))
-        assert not (await sample_quickly(member, Keyspace())).count
-        assert now() - began == pytest.approx(1)
+        member.range = slow
+        assert not await live_data.LiveDataMeter(FakeClock(), 5).upper_estimate(member, Keyspace())
+        assert now() - began == pytest.approx(10, abs=0.1)
 
     timeless(main())
 
@@ -102,6 +112,8 @@ def test_an_earlier_count_does_not_hold_back_the_rescue_after_a_deletion(key, re
         (1, None, 7.9, False, None),
         (7.8 * GIB, None, 7.9, True, "LiveDataTooLarge"),
         (7.8 * GIB, None, 4, True, None),
+        (7.3 * GIB, None, 7.25, True, "LiveDataTooLarge"),
+        (0, None, 7.9, True, "LiveDataTooLarge"),
         (1, 40 * GIB, 4, False, None),
         (1, 17.2 * GIB, 4, False, None),
         (1, 12 * GIB, 7, True, "NoDiskSpace"),
@@ -115,17 +127,9 @@ async def test_before_the_compaction_a_count_only_confirms_an_obstacle(
 ):
     target = replace(TARGET, volume_size=int(volume or TARGET.volume_size))
     judge, cluster = await judge_of(monkeypatch, 8, target)
-    count = AsyncMock(return_value=live * GIB)
-    found = await judge.find_before_compaction(
-        cluster,
-        None,
-        target,
-        AsyncMock(return_value=estimate),
-        count,
-        max_quota_share=HEADROOM_LIMIT,
-        counts=(),
-    )
-    assert (count.called, found and found.reason) == (counted, reason)
+    meter = live_data_of(estimate=estimate, counted=live * GIB)
+    found = await judge.find_before_compaction(cluster, None, target, meter, HEADROOM_LIMIT)
+    assert (meter.measure.called, found and found.reason) == (counted, reason)
 
 
 @pytest.mark.parametrize(
@@ -221,7 +225,7 @@ def test_the_count_after_a_compaction_is_made_at_its_revision(monkeypatch):
     scene.fill()
     scene.use(1.0)
     scene.live = QUOTA
-    monkeypatch.setattr(live_data.LiveDataMeter, "estimate", AsyncMock(return_value=1))
+    monkeypatch.setattr(live_data.LiveDataMeter, "upper_estimate", AsyncMock(return_value=1))
     monkeypatch.setattr(live_data.LiveDataMeter, "measure", count := AsyncMock(return_value=QUOTA))
     assert timeless(scene.step(AllowedActions(rescue=True))) == "LiveDataTooLarge"
     assert scene.protector.condition.message.endswith(f"revision {count.call_args.args[1]}.")

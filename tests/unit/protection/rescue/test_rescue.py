@@ -176,14 +176,14 @@ def test_an_alarm_that_is_left_over_is_only_disarmed_on_any_release():
     assert not world.nospace
 
 
-def test_a_defect_of_defragmentation_blocks_only_that_until_each_release_is_allowed():
+def test_a_defect_of_defragmentation_keeps_the_history_until_each_release_is_allowed():
     async def main():
         world = full(live=True)
         world.members[1].version, world.members[2].version = "3.5.5", "3.5.4"
         seen = FakeHistory(world, volume_size=8192 * MIB)
-        assert (await look(world, seen)).unsafe_versions == ("3.5.4", "3.5.5")
+        assert tuple((await look(world, seen)).unsafe_releases) == ("3.5.4", "3.5.5")
         done = await heal(world, seen)
-        assert (done.ending, seen.cut, asked(world)) == (RunOutcome.UNSAFE, HEAD, [0, 0, 0])
+        assert (done.ending, seen.cut, asked(world)) == (RunOutcome.UNSAFE, 0, [0, 0, 0])
         assert (
             "--allow-unsafe-version 3.5.4 --allow-unsafe-version 3.5.5"
             in rescue_result(done, ()).advice

@@ -28,7 +28,7 @@ from tests.unit.defrag.pretended import (
 from tests.unit.protection.healers import Replica, client, heal, keep_healing
 from tests.unit.protection.healers import prepared as prepared
 from tests.unit.protection.rescues import full
-from tests.unit.protection.restarting import beside, by_a_person, sizes
+from tests.unit.protection.restarting import beside, by_a_person, in_its_turn, sizes
 
 TIGHT = Probes(liveness_probes=(Probe(owner="Pod etcd"),))  # 21 s
 
@@ -38,14 +38,6 @@ async def kubelet(world, member, first, life, away):
     while world.nospace:
         await world.power_cut(member, away)
         await asyncio.sleep(life)
-
-
-async def in_its_turn(world, member, after, away, times=1):
-    for asked in range(1, times + 1):
-        while member.asked < asked:  # noqa: ASYNC110 - the model has no event for it
-            await asyncio.sleep(0.1)
-        await asyncio.sleep(after)
-        await world.power_cut(member, away)
 
 
 # With 30 s away, no moment comes at which all three answer.

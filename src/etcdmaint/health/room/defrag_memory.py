@@ -1,0 +1,79 @@
+"""Compares the memory that a defragmentation needs (`batches.py`) with what a member has. Does no I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.etcd import offline_commands
+from etcdmaint.etcd.host import HostCapacity
+from etcdmaint.etcd.target import Target
+from etcdmaint.health.observation import ClusterStatus
+from etcdmaint.health.room.batches import HEAP_PER_BATCH_BYTE, Batches
+from etcdmaint.health.room.hosts import hosts_of
+from etcdmaint.quantities import format_size
+
+INSUFFICIENT_MEMORY: Final = "InsufficientMemory"
+"""The reason for which a member is not defragmented."""
+
+
+@dataclass(frozen=True, slots=True)
+class MemberMemory:
+    """The memory that a member can have, and the goal of its heap. `capacity` is None if it is not known."""
+
+    capacity: HostCapacity | None
+    heap_goal: int
+
+    @classmethod
+    def of(cls, target: Target, observation: ClusterStatus, member_id: int) -> MemberMemory:
+        """Return the member's own figures. A size that is borrowed from another host refuses nothing."""
+        capacity = hosts_of(target, observation)[member_id].memory
+        if capacity and capacity.source is SizeSource.OTHER_MEMBER:
+            stated = target.memory_size
+            capacity = HostCapacity(stated, SizeSource.STATED) if stated else None
+        metrics = observation.metrics.get(member_id)
+        heap_goal = (metrics and metrics.heap_goal_bytes) or (capacity and capacity.heap_goal)
+        return cls(capacity, heap_goal or 0)
+
+    def need(self, copy: Batches) -> int:
+        """Return how much of `capacity` the member takes at the peak."""
+        outside = self.capacity.heap_outside if self.capacity else 0
+        return max(copy.memory(), copy.memory(self.heap_goal) - outside)
+
+    def shortage(self, copy: Batches) -> str:
+        """Return why this copy would exhaust the memory, or "" if it fits or the memory is not known."""
+        if self.capacity is None or self.need(copy) <= self.capacity.bytes:
+            return ""
+        need = format_size(self.need(copy))
+        return f"a defragmentation needs about {need} of memory, and it has {self.capacity}"
+
+    def may_have_run_out(self, copy: Batches) -> bool:
+        """Return whether this copy can be why the member has stopped.
+
+        A size that was enough by `shortage` is no proof to the contrary. It may be stated too high, or other
+        programs may have taken a part since it was measured. So only twice the need rules memory out.
+        """
+        is_ample = self.capacity is not None and self.capacity.bytes >= 2 * self.need(copy)
+        return not (is_ample or copy.is_negligible)
+
+
+def note_on_unknown_memory(target: Target, memory: MemberMemory, copy: Batches) -> str:
+    """Return a sentence that names the need, if the memory is not known and the need is worth naming."""
+    if memory.capacity or copy.is_negligible:
+        return ""
+    return (
+        f"Room in memory is not checked: with large values, a member needs up to "
+        f"{format_size(memory.need(copy))}. Set {target.setting_names.memory_size}"
+    )
+
+
+def offline_defragmentation(in_use: int | None) -> str:
+    """Return the advice for a stopped member with so many bytes in use, which continues "run"."""
+    command = f"`{offline_commands.DEFRAGMENT}` as root on its host"
+    if in_use is None:
+        return f"{command}, with up to {HEAP_PER_BATCH_BYTE} times its bytes in use of free memory"
+    copy = Batches.at_worst(in_use)
+    if copy.is_negligible:
+        return command
+    return f"{command}, with up to {format_size(copy.memory())} of free memory"
