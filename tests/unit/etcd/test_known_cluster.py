@@ -12,7 +12,7 @@ from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compression.frame import encode
 from etcdmaint.diagnosis.findings.connection_failure import connection_failure_finding
-from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, WrongMember
+from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, UnknownCluster, WrongMember
 from etcdmaint.etcd.cluster import ClusterClient, voter_clients
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.etcd.proto import etcd_pb2 as pb
@@ -183,6 +183,65 @@ async def test_another_cluster_id_is_followed_only_with_evidence(
             scene.restart()
         assert (await scene.measure(Etcd(8, **other)) is None) is is_followed
     assert int(scene.obj["status"]["clusterID"], 16) == (8 if is_followed else 7)
+
+
+THEIRS = holding(namespace("2"))
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize(
+    ("ours", "other", "is_followed"),
+    [
+        pytest.param(OURS, {"name": "birch"} | THEIRS, False, id="another name and UID"),
+        pytest.param(OURS, {"name": "birch"}, False, id="another name, and empty"),
+        pytest.param(OURS, ELSEWHERE | OURS, True, id="a replaced member"),
+        pytest.param({}, ELSEWHERE, True, id="a replaced member without Kubernetes"),
+        pytest.param(SECRET, holding(b"k8s:enc:aesgcm:v1:key:two"), True, id="encrypted anew"),
+    ],
+)
+async def test_the_same_cluster_id_is_refused_if_the_names_and_kube_system_differ(
+    scene, ours, other, is_followed, restarts
+):
+    assert await scene.measure(Etcd(7, **ours)) is None
+    for _ in range(2):
+        if restarts:
+            scene.restart()
+        assert (await scene.measure(Etcd(7, **other)) is None) is is_followed
+
+
+async def test_the_advised_annotation_accepts_an_etcd_with_the_same_cluster_id_for_good(scene):
+    await scene.measure(Etcd(7, **OURS))
+    refusal = await scene.measure(Etcd(7, "birch", **THEIRS))
+    assert "the same ID as yours, but other members and another Namespace" in refusal.message
+    assert f"{ACCEPT_CLUSTER_ID_ANNOTATION}={7:016x}`" in refusal.message
+    for annotations in {ACCEPT_CLUSTER_ID_ANNOTATION: f"{7:016x}"}, {}:
+        scene.obj["metadata"]["annotations"] = annotations
+        assert await scene.measure(Etcd(7, "birch", **THEIRS)) is None
+    assert await scene.measure(Etcd(7, **OURS))
+
+
+async def test_an_open_client_neither_uses_nor_remembers_a_stranger_with_the_same_ids(scene):
+    await scene.measure(Etcd(7, **OURS))
+    async with await scene.connect() as cluster:
+        known = scene.target.access.memory.known_cluster
+        before = known.fingerprint
+        scene.etcd = Etcd(7, "birch", **THEIRS)
+        await known.refresh_kube_system_digest(7, voter_clients(cluster).values(), 10**6)
+        with pytest.raises(WrongMember, match="member birch answered, not alder"):
+            await cluster.client(107).compact(5)
+        with pytest.raises(UnknownCluster):
+            await cluster.refresh()
+    assert known.fingerprint == before
+    assert scene.etcd.methods == {"MemberList", "Range"}
+
+
+async def test_an_open_client_follows_a_renamed_member(scene):
+    await scene.measure(Etcd(7, **OURS))
+    async with await scene.connect() as cluster:
+        scene.etcd = Etcd(7, "birch", **OURS)
+        await cluster.refresh()
+        await cluster.client(107).put(b"key", b"")
+    assert "Put" in scene.etcd.methods
 
 
 async def test_a_compressed_namespace_under_another_prefix_is_evidence(scene):
