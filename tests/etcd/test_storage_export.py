@@ -141,9 +141,8 @@ def test_secrets_are_written_only_on_request_and_to_private_files(export, tmp_pa
     assert (said.code, said.out) == (0, "")
     assert {path.name: stat.S_IMODE(path.stat().st_mode) for path in tmp_path.rglob("*")} == {
         "out": 0o700,
-        "1_namespaces_shop.yaml": 0o600,
-        "2_secrets_shop_s.yaml": 0o600,
-        "3_clusterroles_..--role.yaml": 0o600,
+        "1_secrets_shop_s.yaml": 0o600,
+        "2_clusterroles_..--role.yaml": 0o600,
     }
     assert "is not empty" in one_sentence(export(words))
 
@@ -179,7 +178,7 @@ def test_wrong_usage_is_one_sentence(etcdmaint, etcd, words):
 
 def test_a_type_or_namespace_without_objects_is_named(export):
     said = export("-n shop -n shpo cm,secrets,certificate.cert-manager.io")
-    assert (said.code, names(said)) == (0, "shop a")
+    assert (said.code, names(said)) == (0, "a")
     assert "found nothing for: certificate.cert-manager.io, namespace shpo\n" in said.err
     assert "found nothing" not in export("-n shop cm").err
 
