@@ -47,7 +47,7 @@ async def no_death_by_memory(candidate: MemberCheckContext) -> RunCheckResult:
     That may have been another member's. All copy the same data, and a second death could cost the majority.
     """
     presence = candidate.deps.presence
-    if not (presence and presence.restarts and candidate.lock.tickets.automatic):
+    if not (presence and presence.restarted_in_outage and candidate.lock.tickets.automatic):
         return GO
     memory, copy = _memory_and_worst_copy(candidate)
     if memory.may_have_run_out(copy) and (count := candidate.deps.count_batches):
@@ -55,7 +55,7 @@ async def no_death_by_memory(candidate: MemberCheckContext) -> RunCheckResult:
         copy = live.with_history(copy.total, _old_revisions(candidate))
     if not memory.may_have_run_out(copy):
         return GO
-    names = ", ".join(sorted(map(candidate.observation.name, presence.restarts)))
+    names = ", ".join(sorted(map(candidate.observation.name, presence.restarted_in_outage)))
     return candidate.skip(
         INSUFFICIENT_MEMORY,
         f"it is not defragmented, because {names} stopped in its defragmentation, and may have run out of "

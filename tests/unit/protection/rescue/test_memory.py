@@ -103,3 +103,22 @@ def test_a_person_may_try_again(prepared):
         assert world.members[2].asked == 2
 
     timeless(main())
+
+
+def test_a_death_in_an_earlier_outage_ends_no_rescue(prepared):
+    async def main():
+        world = await prepared()
+        replica = Replica(world, "a", holder="a")
+        replica.target = replace(replica.target, memory_size=None)
+        deps = replica.dependencies(wait_limit_seconds=0.0)
+        one = AutomaticRescuer(deps, replica.connect, lambda: None)
+        full = MemberSizes(QUOTA, 0, QUOTA)
+        async with beside(in_its_turn(world, world.members[2], 1, 30)):
+            assert (await heal(one, client(replica), full)).reason == "InsufficientMemory"
+        await by_a_person(world).carry_out(0)
+        await one.prepare(client(replica), 1, MemberSizes(100 * MIB, 100 * MIB, QUOTA))
+        world.resize(2000 * MIB, 2000 * MIB)
+        world.nospace = True
+        assert (await heal(one, client(replica), full)).reason == "Rescued"
+
+    timeless(main())
