@@ -58,7 +58,7 @@ class Batches:
 
 @dataclass(frozen=True, slots=True)
 class LiveBatches:
-    """The `batches` of the live values, of which the small ones take `small_bytes`."""
+    """The `batches` of the live values, and the `small_bytes` that the pages of small ones may leave empty."""
 
     batches: Batches
     small_bytes: int
@@ -67,8 +67,8 @@ class LiveBatches:
         """Return the batches of a file that also has so many `revisions` since its last compaction.
 
         etcd tells neither the sizes nor the order of old revisions, so they count as spread evenly. They take
-        the bytes in use that the live values do not explain. Compactions leave the pages of small values half
-        empty, so those values explain twice their size.
+        the bytes in use that the live values do not explain. Compactions leave the pages of small values up to
+        half empty, so those values explain more than their size.
         """
         history = max(0, in_use - self.batches.total - self.small_bytes) if revisions else 0
         return self.batches + Batches.if_even(history, revisions)

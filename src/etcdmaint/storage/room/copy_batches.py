@@ -21,8 +21,6 @@ from etcdmaint.storage.scan import ALL_KEYS
 from etcdmaint.storage.usage import file_bytes
 
 _NEWEST: Final = 0
-# bbolt merges a page only once it is less than a quarter full, which a larger value alone prevents.
-_SMALL_VALUE_BYTES: Final = PAGE_BYTES // 4
 
 
 async def count_batches(member: MemberClient) -> LiveBatches:
@@ -53,4 +51,12 @@ def sample_batches(live: LiveSample) -> LiveBatches:
 
 
 def _small_bytes(sizes: Iterable[tuple[int, float]]) -> int:
-    return round(sum(file_bytes(size) * n for size, n in sizes if size < _SMALL_VALUE_BYTES))
+    return round(sum(file_bytes(size) * n * _thinning(size) for size, n in sizes))
+
+
+def _thinning(size: int) -> float:
+    """Return by which share of their size such values can grow, as compactions thin out their pages."""
+    # bbolt leaves at least two values in a page. Above a quarter of it, three fit at most.
+    if size < PAGE_BYTES // 4:
+        return 1.0
+    return 0.5 if size < PAGE_BYTES // 2 else 0.0

@@ -84,6 +84,13 @@ def test_the_order_of_mixed_values_decides(large_together, defragmented):
     assert run(in_use, 2048, counted)[1] == defragmented
 
 
+def test_the_thin_pages_of_an_aged_file_are_not_taken_for_history():
+    """After rewrites and compactions, etcd 3.7 had 1.22 times the size of such values in use."""
+    member = FullMember((b"/mill/reports/%07d" % n, 1050) for n in range(3000))
+    counted = timeless(count_batches(member))
+    assert counted.with_history(round(1.22 * counted.batches.total), revisions=1) == counted.batches
+
+
 def test_a_sample_of_equal_values_agrees_with_their_count():
     member = FullMember((b"/mill/reports/%07d" % n, 600) for n in range(15_000))
     counted = timeless(count_batches(member))
