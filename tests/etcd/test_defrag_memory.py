@@ -44,7 +44,9 @@ def test_a_rescue_waits_for_the_memory_that_it_names(etcdmaint, etcd_cluster_fac
         said = etcdmaint(*command, endpoints(cluster), "--memory-size=128Mi")
         text = " ".join(said.everything.split())
         assert (said.code, member.defrag_count(), compacted_to(member) <= 0) == (1, 0, True), text
-    need = parse_bytes(re.search(r"needs about (\S+) of memory, and it has 128Mi", text)[1])
+    need = parse_bytes(
+        re.search(r"needs (?:about|up to) (\S+) of memory, and it has 128Mi", text)[1]
+    )
     said = etcdmaint("rescue", "--yes", endpoints(cluster), f"--memory-size={2 * need}")
     assert said.code == 0, said.everything
     assert 128 * MIB < peak_of(member) < need

@@ -32,6 +32,9 @@ async def room_in_memory(candidate: MemberCheckContext) -> RunCheckResult:
         candidate.record_writer.note_once(RunNote(NoteReason.MEMORY_SIZE_UNKNOWN, note))
     if not memory.shortage(worst):
         return GO
+    if shortage := memory.shortage(Batches.at_best(worst.total)):
+        advice = "If much of its data is history, compact first"
+        return candidate.skip(INSUFFICIENT_MEMORY, f"{shortage}. {advice}")
     live = await candidate.counted_batches(deps.count_batches)
     if shortage := memory.shortage(live.batches):
         return candidate.skip(INSUFFICIENT_MEMORY, shortage)

@@ -36,6 +36,14 @@ class Batches:
         return cls(total, total)
 
     @classmethod
+    def at_best(cls, total: int) -> Batches:
+        """Return a copy that takes only the garbage of reading so many bytes.
+
+        A count of the values leaves such garbage too. So if this does not fit, a count could kill the member.
+        """
+        return cls(total, 0)
+
+    @classmethod
     def if_even(cls, total: int, revisions: int) -> Batches:
         """Return the batches of so many revisions of equal size. No other sizes give lighter ones."""
         return cls(total, total * _BATCH_REVISIONS // max(revisions, _BATCH_REVISIONS))

@@ -45,8 +45,10 @@ class MemberMemory:
         """Return why this copy would exhaust the memory, or "" if it fits or the memory is not known."""
         if self.capacity is None or self.need(copy) <= self.capacity.bytes:
             return ""
-        need = format_size(self.need(copy))
-        return f"a defragmentation needs about {need} of memory, and it has {self.capacity}"
+        need = f"about {format_size(self.need(copy))}"
+        if not copy.heaviest:
+            need = f"up to {format_size(self.need(Batches.at_worst(copy.total)))}"
+        return f"a defragmentation needs {need} of memory, and it has {self.capacity}"
 
     def may_have_run_out(self, copy: Batches) -> bool:
         """Return whether this copy can be why the member has stopped.

@@ -35,10 +35,11 @@ async def why_memory_may_run_out(
     def fits(total: int) -> bool:
         return not any(each.shortage(Batches.at_worst(total)) for each in memories)
 
-    if fits(max((status.db_size_in_use for _, status in observation.voter_statuses()), default=0)):
+    in_use = max((status.db_size_in_use for _, status in observation.voter_statuses()), default=0)
+    if fits(in_use) or fits(live_bytes := min(in_use, await estimate() or in_use)):
         return ""
-    if (live_bytes := await estimate()) and fits(live_bytes):
-        return ""
+    if shortage := why_member_lacks_memory(target, observation, Batches.at_best(live_bytes)):
+        return shortage
     return why_member_lacks_memory(target, observation, await count())
 
 

@@ -6,11 +6,14 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.runner import Runner
 from etcdmaint.errors import RPCTimeout
+from etcdmaint.etcd.host import HostCapacity
 from etcdmaint.health.room.batches import Batches, LiveBatches
+from etcdmaint.health.room.defrag_memory import MemberMemory
 from etcdmaint.storage.room.copy_batches import count_batches, sample_batches
 from etcdmaint.storage.sampling.live_sample import sample_live
 from tests.unit.defrag.pretended import MIB, Process, World, timeless
@@ -50,6 +53,13 @@ def test_a_large_history_is_to_be_compacted_first():
     result, defragmented, _ = run(400, 448, live(20, 20))
     assert (result.state.reason, defragmented) == ("InsufficientMemory", 0)
     assert "Compact first" in result.state.message
+
+
+def test_nothing_is_read_if_that_would_drive_the_heap_beyond_the_memory(monkeypatch):
+    memory = MemberMemory(HostCapacity(433 * MIB, SizeSource.STATED), heap_goal=468 * MIB)
+    monkeypatch.setattr(MemberMemory, "of", lambda *_: memory)
+    result, defragmented, counts = run(400, 433, live(400, 41))
+    assert (result.state.reason, defragmented, counts) == ("InsufficientMemory", 0, 0)
 
 
 def test_nothing_is_read_if_all_bytes_in_use_fit():

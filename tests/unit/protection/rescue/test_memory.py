@@ -10,9 +10,11 @@ from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room.batches import Batches, LiveBatches
+from etcdmaint.health.room.members import read_members
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue.healer import AutomaticRescuer
+from etcdmaint.protection.rescue.memory import why_memory_may_run_out
 from tests.unit.clock import FakeClock
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 from tests.unit.protection.full_member import judge_of, live_data_of
@@ -122,3 +124,15 @@ def test_a_death_in_an_earlier_outage_ends_no_rescue(prepared):
         assert (await heal(one, client(replica), full)).reason == "Rescued"
 
     timeless(main())
+
+
+@pytest.mark.parametrize(("live", "is_refused"), [(150, True), (10, False)])
+async def test_no_count_drives_a_heap_beyond_the_memory(live, is_refused):
+    cluster = cluster_of(using(0, db_size=2 * GIB, db_size_in_use=2 * GIB, db_size_quota=2 * GIB))
+    cluster.metrics.return_value = MemberMetrics(heap_goal_bytes=468 * MIB)
+    target = replace(TARGET, memory_size=433 * MIB)
+    count = AsyncMock(return_value=Batches(live * MIB, MIB))
+    estimate = AsyncMock(return_value=live * MIB)
+    why = await why_memory_may_run_out(target, await read_members(cluster, 1), estimate, count)
+    assert not count.called
+    assert ("needs up to 1.0Gi of memory" in why) if is_refused else not why
