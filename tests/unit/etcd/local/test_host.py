@@ -7,6 +7,7 @@ the kernel's cgroup-v1/memory.rst and cgroup-v2.rst.
 import os
 import shutil
 import time
+from dataclasses import replace
 from pathlib import Path, PurePath
 from types import SimpleNamespace
 
@@ -268,7 +269,7 @@ def test_the_log_leaves_out_older_segments_and_what_is_only_allocated(host, snap
     host.write("7/fdinfo/9", "pos:\t40\nflags:\t02100001\n")
     (host.proc / "7/fd").mkdir()
     (host.proc / "7/fd/9").symlink_to(f"/data/member/wal/{name}")
-    assert host.measure().measure_log() == log
+    assert host.measure().measure_log() == replace(log, snapshot_index=snapshot)
 
 
 def test_a_log_that_cannot_be_read_is_not_known(host):

@@ -236,6 +236,25 @@ def measuring(log):
 
 
 @pytest.mark.parametrize(
+    ("entry", "index", "free", "found"),
+    [
+        pytest.param(90 * KB, 21_000, 1.75, ["disk 1"], id="a writer that is harmless alone"),
+        pytest.param(200 * KB, 21_000, 2.5, ["disk 1"], id="one that the volume bears alone"),
+        pytest.param(KB, 21_000, 1.75, [], id="small values add little"),
+        pytest.param(90 * KB, 29_900, 1.75, [], id="the snapshot is near"),
+        pytest.param(90 * KB, 31_000, 1, [], id="the last snapshot is not seen"),
+    ],
+)
+def test_the_log_of_an_earlier_burst_counts_until_the_next_snapshot(entry, index, free, found):
+    scene = {
+        "measure_host": measuring(MeasuredRaftLog(4 * GIB, snapshot_index=20_000)),
+        "measure_disk": lambda _: MeasuredDisk(int(free * GIB), 4 * GIB),
+        "change": {1: status(1, version=NEW, db_size=QUOTA, raft_index=index)},
+    }
+    assert lacks(FillingWrites(entry), metrics=page(GIB), **scene) == found
+
+
+@pytest.mark.parametrize(
     ("version", "log", "count", "found"),
     [
         (OLD, MeasuredRaftLog(3 * GIB), None, []),
