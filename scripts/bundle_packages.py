@@ -3,8 +3,6 @@
 Run as a script, it pins the newest builds for both architectures. Standard library only.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

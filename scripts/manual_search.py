@@ -5,8 +5,6 @@ one more entry in the index. Zensical also needs every word of a query. So manua
 search worker, takes the message out of a pasted line.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

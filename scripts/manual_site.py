@@ -4,8 +4,6 @@ The pages are written for GitHub. Zensical reads another dialect of Markdown and
 gets an adapted copy. The build fails if a page then has other lists, tables or code than on GitHub.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import shutil

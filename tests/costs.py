@@ -4,8 +4,6 @@ Wall time says little where workers share two cores. CPU time counts the worker,
 has waited for, and its servers that still run. A shared server's start counts for its first test.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 

@@ -4,8 +4,6 @@ The image's user is a number that /etc/passwd does not have, and its home is / b
 On a developer's machine every user has a name: whatever asks for it would fail in the cluster alone.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import pwd

@@ -1,7 +1,5 @@
 """Which worker runs which tests, and when, under `--dist loadfile --no-loadscope-reorder`."""
 
-from __future__ import annotations
-
 import pytest
 from xdist.scheduler import LoadFileScheduling
 

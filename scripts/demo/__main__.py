@@ -5,8 +5,6 @@ that a second terminal can look around. With KUBERNETES=1.38 the API server comp
 Every figure is measured in the run, and the exit code is 0 only if etcd itself confirms each step.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

@@ -1,7 +1,5 @@
 """A client that works on during the demo's defragmentation, and notices whether its lease survives."""
 
-from __future__ import annotations
-
 import threading
 import time
 from typing import Self

@@ -1,7 +1,5 @@
 """Starts what the demo works on: etcd, kube-apiserver, the chart's operator, and some objects."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The demo's last part: a StorageCompressionConfiguration shrinks etcd's file."""
 
-from __future__ import annotations
-
 from scripts.demo.cluster import Cluster, output_of
 from scripts.demo.story import expect, mebibytes, say, show_object, step
 from tests.cluster.objects import condition

@@ -1,7 +1,5 @@
 """The demo's second part: the election compacts history, and an EtcdDefrag returns the freed pages."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The demo's first part: a controller fills etcd with history, and the operator heals it."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

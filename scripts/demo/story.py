@@ -1,7 +1,5 @@
 """Prints the demo's story, in lines that fit a terminal of 100 columns."""
 
-from __future__ import annotations
-
 import sys
 import textwrap
 from collections.abc import Mapping, Sequence

@@ -7,8 +7,6 @@ The bundle has its own launcher, because PyInstaller would use the host's glibc,
 on to exec plugins.
 """
 
-from __future__ import annotations
-
 import argparse
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Collect the licences of what the bundle contains, and list its components. Standard library only."""
 
-from __future__ import annotations
-
 import email
 import json
 import re

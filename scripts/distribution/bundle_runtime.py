@@ -9,8 +9,6 @@ licenses/
 It has no links, which krew does not unpack. Standard library only.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

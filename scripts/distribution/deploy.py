@@ -3,8 +3,6 @@
 `make deploy` passes its variables as the flags of the same names. Standard library only.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

@@ -1,7 +1,5 @@
 """Asks one cluster through the user's own kubectl and helm, so that every login of a kubeconfig works."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

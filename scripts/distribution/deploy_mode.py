@@ -1,7 +1,5 @@
 """Says what the chart's `connect.mode` lets the operator do, before `make deploy` asks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 BEFORE_PROTECTION = """\

@@ -3,8 +3,6 @@
 Pure functions of what `kubectl get --output=json` prints. Standard library only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -4,8 +4,6 @@ The release may have been made on GitHub's page, or by a run that was interrupte
 work, and takes its token from GH_TOKEN. Standard library only.
 """
 
-from __future__ import annotations
-
 import filecmp
 import subprocess
 import tempfile

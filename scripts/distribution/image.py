@@ -6,8 +6,6 @@ cannot be built, such a tool builds deploy/Dockerfile instead. `docker load`, `c
 into it. Standard library only: it runs before any dependency is installed.
 """
 
-from __future__ import annotations
-
 import argparse
 import gzip
 import hashlib

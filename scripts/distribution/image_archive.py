@@ -4,8 +4,6 @@ Docker before 25 saves no OCI index; with the containerd store (the default from
 of indexes. Every Docker writes manifest.json, so that is read first. Podman and Buildah write only the index.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -4,8 +4,6 @@ Where no registry gives the base image, the base is made from Debian's packages 
 Debian's own Python is too old. Standard library only.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

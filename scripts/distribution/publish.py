@@ -5,8 +5,6 @@
 published. Standard library only.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import contextlib

@@ -3,8 +3,6 @@
 A crane on the PATH is used; otherwise the pinned one is fetched or built. Standard library only.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -4,8 +4,6 @@ The bundle and the image for this machine's architecture, the chart, the wheel, 
 and the checksums of them all. publish.py pushes them. Standard library only.
 """
 
-from __future__ import annotations
-
 import email
 import gzip
 import hashlib

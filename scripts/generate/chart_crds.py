@@ -4,8 +4,6 @@ A chart's own crds/ folder is installed once and never upgraded, so the chart ha
 each behind its own switch, kept on uninstall, and otherwise word for word what stands in crds/.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -4,8 +4,6 @@ Every field may be left out, be null (unset) or be "" (removed). The Job has the
 that span several fields.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Write docs/reference/command-line.md from the commands; with --check, fail where it differs."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Write docs/reference/custom-resources.md from crds/; with --check, fail where the file differs."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ has removed, because their snapshots have them. With `--check`, only say whether
 Run it with the Python that proto.py describes, which has the protobuf compiler.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import re

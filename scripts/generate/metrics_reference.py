@@ -1,7 +1,5 @@
 """Write docs/reference/metrics.md from observability/metrics.py; with --check, fail where it differs."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Collection, Iterable
 from pathlib import Path

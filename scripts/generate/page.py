@@ -1,7 +1,5 @@
 """The tables and the command that the generators of a page share."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

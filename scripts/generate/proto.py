@@ -10,8 +10,6 @@ Run it with a Python that has the compiler, outside the project's own environmen
     /path/to/venv/bin/python -m scripts.generate.proto
 """
 
-from __future__ import annotations
-
 import importlib.metadata
 import subprocess
 import sys

@@ -4,8 +4,6 @@ It fills a real etcd with generated objects, lets one
 writer take it to its quota, and photographs the top of the report in Chromium.
 """
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Runs the benchmarks one after the other and prints their tables: `make bench`."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -4,8 +4,6 @@ Resident memory before it and its peak during it, by the kernel's own high-water
 and without a limit worth the name. The values are kube-apiserver's own protobuf, real objects in frames.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The start of the bundle beside that of a virtual environment, in CPU time. The two take turns."""
 
-from __future__ import annotations
-
 import os
 import resource
 import statistics

@@ -5,8 +5,6 @@ Counted on etcd's side where it can be. 200 etcds do not fit on one machine: a s
 argument (`costs`, `time`, `beside`, `million`, `many`) runs one part.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

@@ -5,8 +5,6 @@ size from 512 bytes, which is half of the default minSize.
 `--write PATH` renders what was measured as the page that docs/ has.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import os

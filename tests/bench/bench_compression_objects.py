@@ -6,8 +6,6 @@ labels, references and managed fields; random uids, digests and times), what mat
 objects is not.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import random

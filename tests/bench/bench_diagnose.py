@@ -5,8 +5,6 @@ data.
 feels: its writes alone and beside the tool, in turns.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import statistics

@@ -4,8 +4,6 @@ One core, no reading and no decrypting: everything that the command does with a 
 alone. The objects are those of the compression's benchmark, of a Pod's and of an Event's size.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import time

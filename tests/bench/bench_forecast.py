@@ -7,8 +7,6 @@ An alert is wrong if more than 72 hours are left. A warning counts if it comes a
 etcd is full. The error is the median over the steady databases.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import random

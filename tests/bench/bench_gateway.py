@@ -14,8 +14,6 @@ for the gateway. With `--quick`, it has a tenth of the objects.
 `bench_gateway_lists` measures large lists.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import statistics

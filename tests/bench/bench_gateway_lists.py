@@ -14,8 +14,6 @@ and write. It then begins a second list, and cancels it or closes its connection
 `--quick`: a short form of either, to try it out.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import statistics

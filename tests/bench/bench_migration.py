@@ -6,8 +6,6 @@ A third of the bytes are Secrets of 440 kB, which are not compressed.
 A quota below 2 GiB scales etcd's compaction. bench_migration_size.py measures time and memory at real size.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import itertools

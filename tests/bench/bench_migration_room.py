@@ -12,8 +12,6 @@ It exits with 1 if NOSPACE is armed, the rewrite fails, or a value differs. With
 `storage rewrite` of that release.
 """
 
-from __future__ import annotations
-
 import argparse
 import fcntl
 import random

@@ -8,8 +8,6 @@ Nothing is encrypted, so that etcd can be filled with copies of stored values. T
 standard error, each with its time. For a quick trial: --quota 128 --compaction-interval 10s --history 2s
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import itertools

@@ -5,8 +5,6 @@ what a replica holds in memory, and a run on the etcd behind the API server besi
 the same data.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import time

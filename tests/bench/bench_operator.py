@@ -4,8 +4,6 @@ Ready time, resident memory with many objects, CPU time at rest, and writes a ru
 one machine: a stand-in answers for them (see `standin`), and eight real ones are measured beside it.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

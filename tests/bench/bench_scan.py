@@ -7,8 +7,6 @@ drive up its memory after a start. With
 `--quick` a tenth of the values. `--keys` also reads a million small values.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

@@ -6,8 +6,6 @@ the median of a GET within 20 %, its 99th percentile at most 5 ms or twice what 
 pairs of five seconds with 5,000 objects.
 """
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import json

@@ -4,8 +4,6 @@ etcdctl's own 20 ms are out of Python's reach: importing gRPC alone takes longer
 `python -c 'import grpc, rich.table'` in the same run, the two taking turns.
 """
 
-from __future__ import annotations
-
 import statistics
 import subprocess
 import sys

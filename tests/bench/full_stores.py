@@ -3,8 +3,6 @@
 Gateways compress `things`, and leave `releases` alone. A key ends with the size of its value.
 """
 
-from __future__ import annotations
-
 import random
 from functools import cache
 

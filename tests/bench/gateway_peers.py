@@ -1,7 +1,5 @@
 """What the benchmarks of the gateway share: the proxy that it is compared with, and stored objects."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import os

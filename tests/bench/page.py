@@ -1,7 +1,5 @@
 """What the benchmarks share: tables in Markdown, and which installations of etcdmaint they measure."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable, Sequence

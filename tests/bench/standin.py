@@ -6,8 +6,6 @@ least that the operator needs, each as a cluster of its own with an ID of its ow
 memory and CPU time are measured against it, beside a check with real etcds. It prints its URLs, one a line.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import sys

@@ -1,7 +1,5 @@
 """Sends objects to a real API server, and compares its verdicts with a table of cases."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

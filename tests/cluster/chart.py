@@ -1,7 +1,5 @@
 """The chart as the tests use it: rendered by helm, or installed by it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The renderings of the chart that are kept in renderings/, and the form in which they are kept."""
 
-from __future__ import annotations
-
 import json
 import re
 import textwrap

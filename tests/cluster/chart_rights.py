@@ -1,7 +1,5 @@
 """The rights in what the chart renders."""
 
-from __future__ import annotations
-
 import re
 
 from tests.cluster.chart import ROOT, Manifest

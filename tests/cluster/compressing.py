@@ -1,7 +1,5 @@
 """A kube-apiserver 1.38 with the operator under the chart's rights, and the commands that a user types."""
 
-from __future__ import annotations
-
 import base64
 import itertools
 import json

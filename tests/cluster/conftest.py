@@ -1,7 +1,5 @@
 """What the tests with a real API server share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Protocol

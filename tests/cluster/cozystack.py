@@ -1,7 +1,5 @@
 """The objects of Cozystack's etcd operator, for a real etcd."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

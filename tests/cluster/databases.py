@@ -1,7 +1,5 @@
 """A custom resource whose versions change, and a webhook that converts and mutates it."""
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

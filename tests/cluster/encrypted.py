@@ -1,7 +1,5 @@
 """A control plane with encryption at rest, and the resources that it encrypts."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import AsyncIterator

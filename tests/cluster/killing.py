@@ -1,7 +1,5 @@
 """Kills an operator at a chosen write."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import signal

@@ -1,7 +1,5 @@
 """Objects that tests apply, and what is read of them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the operator as its command does, with the waits of a test: `python -m … OPTIONS.json`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -4,8 +4,6 @@ The operator notices nothing but time. So a test can end it exactly before or af
 been carried out, make every write meet a conflict, or stall a member after the gate and before the RPC.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

@@ -1,7 +1,5 @@
 """The operator as a process of its own, under exactly the rights that the chart gives it."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -4,8 +4,6 @@ It writes to the Kubernetes API what was read in that operator's source (commit 
 It does not connect to etcd.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Who else may listen where etcd should: each in a thread of its own, for a process under test."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import socket

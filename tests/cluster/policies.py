@@ -1,7 +1,5 @@
 """Creates and reads policies on a real API server."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

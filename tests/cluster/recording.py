@@ -3,8 +3,6 @@
 It reads just as much of HTTP/2 as it takes to find gRPC's messages in clear text.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Runs the command of the chart's Deployment as a process, since a local control plane has no node."""
 
-from __future__ import annotations
-
 import os
 import urllib.error
 import urllib.request

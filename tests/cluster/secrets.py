@@ -1,7 +1,5 @@
 """Secrets that tests make, break and mend."""
 
-from __future__ import annotations
-
 import base64
 
 from tests.controlplane.apiserver import ControlPlane

@@ -1,7 +1,5 @@
 """A kube-apiserver whose objects lie in etcd in every form that it has, and thousands of copies."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

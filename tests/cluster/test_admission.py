@@ -3,8 +3,6 @@
 The table is the one that the models are held against, so admission and parsing cannot drift apart.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

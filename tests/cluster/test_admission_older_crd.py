@@ -3,8 +3,6 @@
 Its own API server: two CRDs of one name cannot live in one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 There is no kubelet here, so no Pod ever runs. test_chart_uninstall.py runs the uninstall hook.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

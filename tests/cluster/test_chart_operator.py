@@ -4,8 +4,6 @@ Only the port, and where the API server is, are the test's own. A run is carried
 everything is scraped, and the API server is taken away.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -3,8 +3,6 @@
 `ETCDMAINT_REWRITE=1` rewrites the whole renderings in renderings/.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 import json

@@ -1,7 +1,5 @@
 """Beside a real kube-apiserver, in one election: neither can tell the other from its own kind."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

@@ -1,7 +1,5 @@
 """Compaction by a real operator, beside nobody: objects, condition, events, metrics, and NOSPACE whole."""
 
-from __future__ import annotations
-
 import base64
 from functools import partial
 from pathlib import Path

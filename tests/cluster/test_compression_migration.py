@@ -1,7 +1,5 @@
 """Compression by a real kube-apiserver 1.38, in and out. `StaticPod` stands in for the kubelet."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import signal

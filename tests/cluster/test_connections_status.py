@@ -1,7 +1,5 @@
 """What the status of an EtcdConnection says, when it is written, and how it heals."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """`make demo` is what somebody sees first: it must work, and leave nothing behind."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Encryption at rest against a real kube-apiserver: it writes and we read, we write and it reads."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 

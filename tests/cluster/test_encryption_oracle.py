@@ -4,8 +4,6 @@ The vectors are chosen, and a kube-apiserver is slow to ask. Here the packages t
 answer over a pipe: a small Go program of the same pinned module, built once into the cache.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import random

@@ -1,7 +1,5 @@
 """Unmodified API servers behind a gateway: the way in, and the way back."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

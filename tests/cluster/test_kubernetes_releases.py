@@ -3,8 +3,6 @@
 Both Helms install and upgrade the chart on every release. After one of them, the operator does all its jobs.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The leader Lease on a real API server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

@@ -4,8 +4,6 @@ That the sweep itself bears each fault is proven in tests/etcd; here it is the w
 or a stranger does to what `kubectl` shows, with the operator well and its other work going on.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Mapping

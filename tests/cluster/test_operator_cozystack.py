@@ -1,7 +1,5 @@
 """An EtcdCluster of another operator as the target: its members' own names, by an address map."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Many runs, several names for one etcd, and a Kubernetes API that goes away in between."""
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 import sys

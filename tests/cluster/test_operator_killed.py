@@ -1,7 +1,5 @@
 """The operator dies at any point of a run, and another process finishes what it began."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

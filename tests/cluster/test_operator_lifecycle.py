@@ -1,7 +1,5 @@
 """Deleting, stopping, waiting: what people do to runs, and to the operator, while it works."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The older public CRD of EtcdDefrag is installed: what it drops must not make a run do more."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """EtcdDefrags carried out by a real operator on real servers, as a person would see it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster.conftest import OperatorFactory

@@ -1,7 +1,5 @@
 """Stacked etcd, as kubeadm has it: an API server stands still while the member beside it is defragmented."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Policies with a real API server, its garbage collector, a real operator and a real etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Many policies that are due together."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

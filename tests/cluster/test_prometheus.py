@@ -1,7 +1,5 @@
 """A real Prometheus scrapes the real operator: every alert is evaluated, and every panel finds data."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The etcd behind a real kube-apiserver is full: no operator can help there, `etcdmaint rescue` does."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from functools import partial

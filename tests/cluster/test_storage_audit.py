@@ -1,7 +1,5 @@
 """What a real kube-apiserver stores, counted; and the proof before a downgrade, against it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

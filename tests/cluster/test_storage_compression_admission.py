@@ -1,7 +1,5 @@
 """What the API server lets through of a StorageCompressionConfiguration, by the operator's own table."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Nothing that a tenant writes in its namespace reaches another namespace's etcd or objects."""
 
-from __future__ import annotations
-
 import copy
 
 import pytest

@@ -5,8 +5,6 @@ proxy, which says at /version whatever a test wants; every other request is the 
 be away.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Prints how to reach it and stays until it is told to go; everything it started goes with it.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import signal

@@ -5,8 +5,6 @@ those are all in the one server. The controllers that delete namespaces, collect
 storage versions are there on demand.
 """
 
-from __future__ import annotations
-
 import secrets
 import subprocess
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Turn on etcd's own authentication, the way an administrator would."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from .gateway import Gateway

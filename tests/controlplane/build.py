@@ -7,8 +7,6 @@ other than the pinned one is refused, because a test that passes against somethi
 nothing. Standard library only: it runs before any dependency is installed.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import os

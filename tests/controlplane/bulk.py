@@ -3,8 +3,6 @@
 The messages are encoded here, so that this is not the client under test either.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections import deque

@@ -5,8 +5,6 @@ is everything that could change the bytes: the pins, the Go version, the flags, 
 in an entry is ever changed after it has its name. Standard library only.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib

@@ -3,8 +3,6 @@
 Keys are on P-256: a TLS handshake with them costs little, and making one takes a millisecond.
 """
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Takes a program out of a package of conda-forge, with micromamba or conda. Standard library only."""
 
-from __future__ import annotations
-
 import hashlib
 import platform
 import shutil

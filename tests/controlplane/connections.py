@@ -1,7 +1,5 @@
 """HTTP connections that stay open: a TLS handshake costs more than most requests of a test."""
 
-from __future__ import annotations
-
 import http.client
 import ssl
 from collections import deque

@@ -1,7 +1,5 @@
 """Takes a program out of a Debian package, without root and without installing it. Standard library only."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import tempfile

@@ -6,8 +6,6 @@ several advertised URLs, an old version. What tests do to members (pause, kill, 
 ``Member``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

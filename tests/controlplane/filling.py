@@ -4,8 +4,6 @@ A defragmentation is only worth testing on a database with free pages in it. Tho
 are in life: keys are written, some are deleted, and a compaction drops the deleted revisions.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -5,8 +5,6 @@ xdist worker) shares one, and tests keep apart by namespace; an etcd cluster is 
 about, so each test has its own.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

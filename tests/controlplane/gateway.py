@@ -4,8 +4,6 @@ The tests' own hand on etcd must not be the client under test: a fault in that o
 itself. So the control plane asks members over etcd's HTTP gateway, one member at a time.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

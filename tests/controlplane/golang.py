@@ -6,8 +6,6 @@ Knows nothing of the programs that are built with it. Standard library only: it 
 dependency is installed.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import re

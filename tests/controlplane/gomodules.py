@@ -1,7 +1,5 @@
 """Finds the source of a pinned Go module, which Go downloads and verifies if it is not cached."""
 
-from __future__ import annotations
-
 import functools
 import json
 import subprocess

@@ -3,8 +3,6 @@
 Each is one file, built with the pins of a module into the cache.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

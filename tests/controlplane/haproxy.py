@@ -1,7 +1,5 @@
 """Debian's HAProxy, and the static Pod that examples/ ships for it."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 Quicker than starting a kubectl, and independent of the client library under test.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import ssl

@@ -4,8 +4,6 @@ They are complete in themselves (certificates inside, verified TLS), so that an 
 talks to the API server exactly as it would to a real one.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

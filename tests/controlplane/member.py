@@ -1,7 +1,5 @@
 """One etcd member: its process, its folder, and its own account of itself."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Gives servers a host of limited memory, and reads what they use."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import tempfile

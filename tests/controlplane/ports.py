@@ -6,8 +6,6 @@ below that range, and each is held by a locked file that all our processes respe
 the lock with the process, so nothing is left to clean up after a kill.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -5,8 +5,6 @@ of its group, in a ``finally``; if even that cannot run, the watchdog ends it. W
 a condition, never for a time, and when it fails the error shows what the server said.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

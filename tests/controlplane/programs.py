@@ -4,8 +4,6 @@ Data only. The go.mod files under ``go/`` are what a build really obeys; the ver
 here because a program has to be asked which one it is before a test may lean on it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -5,8 +5,6 @@ few percent of 2 GiB, and a quarter of 64 MiB. So the batch shrinks with the quo
 shrinks too, or a compaction of many small keys would take minutes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

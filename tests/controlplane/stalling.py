@@ -6,8 +6,6 @@ Defragment going until the reader goes away. The same happens by accident in the
 backup stalls.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ This stands in for the kubelet where no node can run: it restarts the process wi
 the file changes, and mounts nothing. tests/node has the real kubelet.
 """
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 from typing import Self

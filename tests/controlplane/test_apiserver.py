@@ -1,7 +1,5 @@
 """The test control plane is a Kubernetes API like any other."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

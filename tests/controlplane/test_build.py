@@ -1,7 +1,5 @@
 """The programs under test are the pinned ones, and are built no more often than needed."""
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import re

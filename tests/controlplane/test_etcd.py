@@ -1,7 +1,5 @@
 """The test clusters do what their names promise, on each version of etcd."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

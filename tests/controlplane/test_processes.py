@@ -1,7 +1,5 @@
 """Nothing a test starts outlives it, and no two tests share a port."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Peers talk plainly to each other: what they say on loopback is under nobody's test.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Iterable
 from pathlib import Path

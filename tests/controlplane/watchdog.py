@@ -10,8 +10,6 @@ Run as a script it is the watchdog; imported it is the way to start and feed one
 only, and quick to start.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import os

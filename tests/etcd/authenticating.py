@@ -1,7 +1,5 @@
 """An etcd with its own auth."""
 
-from __future__ import annotations
-
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls

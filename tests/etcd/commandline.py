@@ -1,7 +1,5 @@
 """`etcdmaint` against real members: in this process where that will do, in its own where it must."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

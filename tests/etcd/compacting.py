@@ -1,7 +1,5 @@
 """Runs real compactors against real servers, and reads from etcd itself what they did."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -3,8 +3,6 @@
 It does what an operator does for one cluster, and nothing else.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

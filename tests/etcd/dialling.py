@@ -1,7 +1,5 @@
 """From the harness's clusters to what the client under test is given; and waiting for a condition."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

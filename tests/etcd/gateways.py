@@ -1,7 +1,5 @@
 """`etcdmaint gateway run` as a process, in front of a real etcd."""
 
-from __future__ import annotations
-
 import socket
 import urllib.error
 import urllib.request

@@ -4,8 +4,6 @@ The files have the installer's real addresses. `routes` leads from each to a por
 address leads to a closed port. Only the first member's loopback listeners can be reached, as on its host.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -11,8 +11,6 @@ kubeadm is the real program. The others are imitated after these sources:
 - kOps: pkg/model/components/etcdmanager
 """
 
-from __future__ import annotations
-
 import yaml
 
 from .hosts import MANIFESTS, NODE, QUOTA, static_pod

@@ -1,7 +1,5 @@
 """An etcd full of what scans are about: values of every form, and one of each kind of damage."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterable

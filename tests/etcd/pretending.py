@@ -1,7 +1,5 @@
 """Servers that stand where etcd should, and do what they are told."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -1,7 +1,5 @@
 """A balancer in front of real members, and a distant link to an API server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """`--user` where etcd's auth is off: the command line goes on as etcdctl does, and says so."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`etcdmaint connect -o yaml` against real etcd: what is written down of it, without Kubernetes."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`etcdmaint defrag` against real etcd: what it does, how it stops, and what it gives back."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """`etcdmaint status` and the connection flags against real etcd."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Callable, Iterator, Mapping

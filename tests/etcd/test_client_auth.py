@@ -1,7 +1,5 @@
 """etcd's own auth: who is let in, who is told what, and how a token is renewed."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

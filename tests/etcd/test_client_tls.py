@@ -1,7 +1,5 @@
 """TLS: what is let in, what is turned away, and what is said about it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Watches: what they tell, and that they never just stop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

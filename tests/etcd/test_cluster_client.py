@@ -1,7 +1,5 @@
 """All members of a cluster: found from anywhere, each proven, none standing in for another."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

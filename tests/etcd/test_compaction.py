@@ -1,7 +1,5 @@
 """Compactors on real etcd servers: what they send, what etcd makes of it, and what they learn."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from pathlib import Path

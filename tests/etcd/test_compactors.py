@@ -1,7 +1,5 @@
 """One compactor for each real cluster; and a cluster that is another one after a restore."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The file of every supported etcd, read without an etcd: the same content, and no harm from damage."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """A gateway in front of real etcds, with etcd's own client."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -1,7 +1,5 @@
 """What a gateway's process says of itself, and its certificates, in front of real etcds."""
 
-from __future__ import annotations
-
 import asyncio
 import resource
 import socket

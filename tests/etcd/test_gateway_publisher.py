@@ -1,7 +1,5 @@
 """The operator's policy for gateways, in a real etcd; each test has keys of its own there."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import AsyncIterator, Iterator
 from typing import Any, cast

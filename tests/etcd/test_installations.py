@@ -1,7 +1,5 @@
 """Real etcd with each installation's listeners and files, through connect, diagnose, defrag and rescue."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, field

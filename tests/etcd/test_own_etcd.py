@@ -1,7 +1,5 @@
 """Which members a tenant's object may use. The test writes the keys that an API server would."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from dataclasses import replace

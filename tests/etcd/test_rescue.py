@@ -1,7 +1,5 @@
 """`etcdmaint rescue` on real etcd servers that are really full, as a person runs it."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import itertools

@@ -1,7 +1,5 @@
 """The sample that `diagnose` takes: every key is counted, and etcd is not made to count any of them often."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

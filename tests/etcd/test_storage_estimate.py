@@ -1,7 +1,5 @@
 """`etcdmaint storage estimate` against real etcd: what it foretells is what happens."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Iterator

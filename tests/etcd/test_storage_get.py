@@ -1,7 +1,5 @@
 """`etcdmaint storage get` against real etcd."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`etcdmaint storage rewrite` against real etcd, beside clients that go on writing."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial

@@ -5,8 +5,6 @@ on the revision, as kube-apiserver's GuaranteedUpdate does: an update that chang
 only where the value that was read is stale. A migration is one such update of every object.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator

@@ -1,7 +1,5 @@
 """`etcdmaint top` beside a client that writes: who, what and how much; and a terminal that is given back."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -4,8 +4,6 @@ Half of the time goes to the bulk driver, whose counts it prints, half to atheri
 targets. `--inputs N` runs the bulk driver alone, `--judge N` has Go judge N mutated streams.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import time

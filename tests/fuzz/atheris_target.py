@@ -1,7 +1,5 @@
 """What atheris runs, by the python that has it: `atheris_target.py TARGET [libFuzzer's options]`."""
 
-from __future__ import annotations
-
 import sys
 
 import atheris

@@ -5,8 +5,6 @@ guidance buys little and its bookkeeping costs most of the time. This loop does 
 decode and count; what costs more than decoding is checked on every hundredth input.
 """
 
-from __future__ import annotations
-
 import resource
 import time
 from collections import Counter

@@ -4,8 +4,6 @@ It is pinned by hash in requirements/fuzz.txt and installed once into the cache:
 by hand only has no place among the packages of the test run.
 """
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

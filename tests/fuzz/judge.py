@@ -1,7 +1,5 @@
 """Mutated streams: the library of Kubernetes 1.38 must refuse and accept exactly what we do."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 from isal import isal_zlib

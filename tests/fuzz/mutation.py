@@ -6,8 +6,6 @@ that keep header and declared length and damage the DEFLATE stream alone. Everyt
 the seed: a run can be repeated.
 """
 
-from __future__ import annotations
-
 import random
 import zlib
 from collections.abc import Iterator

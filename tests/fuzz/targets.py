@@ -3,8 +3,6 @@
 Each gives a word for what became of the input, so that a run can tell how many took which way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable

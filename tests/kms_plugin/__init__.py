@@ -6,8 +6,6 @@ while it runs, as an administrator would: rotate `keys`, break `healthz`, let ev
 `stall`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import threading
 import time

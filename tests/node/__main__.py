@@ -4,8 +4,6 @@ With `--demo` it first goes through docs/getting-started.md. `--prepare` only in
 tests need, or what `--demo` needs. It says in one line why this machine can have no node.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

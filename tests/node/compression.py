@@ -1,7 +1,5 @@
 """docs/how-to/compress.md on the node, with a terminal for each of its three control planes."""
 
-from __future__ import annotations
-
 import base64
 import json
 import time

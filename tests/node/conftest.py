@@ -4,8 +4,6 @@ Each file also runs alone. It finds the chart installed and connected, and must 
 The node ends before other tests run, since it keeps a machine busy.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

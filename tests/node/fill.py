@@ -4,8 +4,6 @@ The first gives it something to give back. The second writes one key until the q
 whose addresses nobody outside can reach.
 """
 
-from __future__ import annotations
-
 import random
 import ssl
 import sys

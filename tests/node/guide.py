@@ -5,8 +5,6 @@ is the page on a real node. A command is a line of a `console` block that begins
 where it needs root, with the lines that continue it (after a backslash, or in a here-document).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path

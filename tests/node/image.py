@@ -4,8 +4,6 @@ Every Pod of the node's control plane runs from it: the programs themselves come
 hostPath volume, so that nothing large has to be packed and unpacked.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

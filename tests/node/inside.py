@@ -5,8 +5,6 @@ the machine around it sees nothing of it. It prepares the host that a kubelet ex
 what systemd would: it starts containerd, kubelet and kube-proxy, and starts again what ends.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -6,8 +6,6 @@ those of a real cluster, and the commands of the documentation work as they are 
 names of the Pods have a number more than kubeadm's.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

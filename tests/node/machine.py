@@ -5,8 +5,6 @@ NODE=1, which .ci/platforms sets. Without it, `make test-all` leaves this folder
 with one line that says what is missing. Standard library only.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

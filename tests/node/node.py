@@ -5,8 +5,6 @@ route or firewall rule of the machine is touched, and killing one process ends t
 plane is kubeadm's (`kubeadm.py`): three members of etcd and three API servers as static Pods.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """What several stories ask of the node and of the operator on it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """docs/getting-started.md: install, connect, defragment."""
 
-from __future__ import annotations
-
 import base64
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """docs/how-to/diagnose.md and purge.md on a control-plane host."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

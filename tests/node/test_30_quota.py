@@ -1,7 +1,5 @@
 """The etcd behind the API server reaches its quota."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from typing import Any

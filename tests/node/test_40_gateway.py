@@ -1,7 +1,5 @@
 """docs/how-to/compress-with-a-gateway.md on three control planes."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """docs/how-to/compress.md on three control planes."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 

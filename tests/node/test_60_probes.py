@@ -1,7 +1,5 @@
 """A slow disk, and a member that its kubelet kills."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Uninstalling, and upgrading from the last release."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

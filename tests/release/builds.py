@@ -1,7 +1,5 @@
 """Stand-ins for what `make release` builds: small, and also for an architecture that cannot be built here."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """A registry, and a user who has the tools but no login, no kubeconfig and no settings of their own."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Debian's docker-registry on loopback, and a token service such as those of public registries."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

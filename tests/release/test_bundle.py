@@ -3,8 +3,6 @@
 Building it takes micromamba or conda, and entering that root takes root.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

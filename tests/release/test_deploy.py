@@ -1,7 +1,5 @@
 """`make deploy` against a real API server and registry. No kubelet runs here: tests/node has the rest."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The package, installed as the guide says: with every command, or as the codec alone."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

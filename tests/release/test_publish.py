@@ -1,7 +1,5 @@
 """The workflows, and the make targets that they call, against a real registry. GitHub itself is not asked."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """What is published: the same bytes from the same commit, and an image that is small and complete."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

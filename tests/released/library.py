@@ -1,7 +1,5 @@
 """The storage compression of k8s.io/apiserver, at the version that kube-apiserver 1.38 is built from."""
 
-from __future__ import annotations
-
 import base64
 import json
 import subprocess

@@ -4,8 +4,6 @@ Only the inputs are taken from the files. To add a case, add a line with its nam
 input, and run this. Nothing of etcdmaint is imported.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

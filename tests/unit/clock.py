@@ -1,7 +1,5 @@
 """The clock of every test that needs no server, and a way to let everything happen that needs no time."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import itertools

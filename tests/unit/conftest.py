@@ -1,7 +1,5 @@
 """What holds for all tests that need no server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

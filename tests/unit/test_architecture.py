@@ -1,7 +1,5 @@
 """What holds for the whole house: who may import whom."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

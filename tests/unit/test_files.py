@@ -1,7 +1,5 @@
 """What a person names is read whole only as far as there is an end to it."""
 
-from __future__ import annotations
-
 import io
 from pathlib import Path
 

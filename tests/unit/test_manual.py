@@ -1,7 +1,5 @@
 """The links, commands and names on the pages exist. No test here depends on a page's wording."""
 
-from __future__ import annotations
-
 import json
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """What no file of the project may hold, and what every page must: links that lead somewhere."""
 
-from __future__ import annotations
-
 import ast
 import os
 import re

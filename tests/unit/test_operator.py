@@ -1,7 +1,5 @@
 """What the operator needs of its own process, and what it must not need."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import resource

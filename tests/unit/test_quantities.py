@@ -1,7 +1,5 @@
 """Sizes, shares and durations, held against what Go's own parsers said (quantities_go.json)."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

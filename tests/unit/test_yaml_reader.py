@@ -1,7 +1,5 @@
 """Every reader of YAML has the same limits."""
 
-from __future__ import annotations
-
 import gc
 import re
 from collections.abc import Callable

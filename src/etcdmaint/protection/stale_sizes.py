@@ -5,8 +5,6 @@ Job succeeds. So the very node that has shrunk keeps its old record. That record
 another member's size would stand in, which says even less about this node.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from etcdmaint.api.vocabulary import SizeSource

@@ -5,8 +5,6 @@ deletions, and etcd allows only small steps back from there. So the caller also 
 compaction is due yet. A later compaction or rescue then has an answer, and does not wait for a long search.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable
 

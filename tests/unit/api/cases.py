@@ -5,8 +5,6 @@ the same is what the table is for. `field` is the path that a refusal must name,
 is accepted. `models` is what the models say where that differs, with the reason in `why`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import product

@@ -4,8 +4,6 @@ As in `cases`, `field` is what the API server must name. What it cannot see, sin
 another, it admits, and the operator refuses: there `models` is the path that the condition names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """A StorageCompressionConfiguration's status with every field."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from etcdmaint.api.custom_resources.compression import (

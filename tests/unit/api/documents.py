@@ -1,7 +1,5 @@
 """Objects and statuses as the API server hands them out."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

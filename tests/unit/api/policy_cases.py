@@ -1,7 +1,5 @@
 """What may be written into an EtcdDefragPolicy and what may not: for the CRD and the model, as in `cases`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Strategies for whatever may lie in the API under our names."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 SCALARS = (

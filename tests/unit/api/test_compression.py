@@ -1,7 +1,5 @@
 """The spec of a StorageCompressionConfiguration, by the table that the API server is asked about too."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

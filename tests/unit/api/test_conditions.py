@@ -1,7 +1,5 @@
 """Conditions are edited by one pure function, so that equal findings write nothing."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The CRDs as files: what they must have, and that the models know the same fields."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, get_args

@@ -1,7 +1,5 @@
 """The table of bad input knows every field: one that is added to a spec must bring its own lines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

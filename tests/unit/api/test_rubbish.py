@@ -1,7 +1,5 @@
 """Whatever lies in the API under our names is parsed or refused: nothing else may happen."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

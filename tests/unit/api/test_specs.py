@@ -1,7 +1,5 @@
 """The two specs, by the table that the API server is asked about as well."""
 
-from __future__ import annotations
-
 import types
 from fractions import Fraction
 from typing import Any

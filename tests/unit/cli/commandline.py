@@ -1,7 +1,5 @@
 """Runs the command line in this process, as a shell would see it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Runs `etcdmaint storage` with bytes on its standard input."""
 
-from __future__ import annotations
-
 import io
 import json
 import sys

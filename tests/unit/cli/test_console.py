@@ -1,7 +1,5 @@
 """What a command writes, and where."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io

@@ -1,7 +1,5 @@
 """Waiting for an operator to let go of its Lease, on a clock that is moved by hand."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The help of each command has examples that the command accepts, and its own flags first."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

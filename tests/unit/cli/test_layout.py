@@ -1,7 +1,5 @@
 """Tables fit the width of a terminal, and lose no figure."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The outermost shell: what is imported, what is said, and what is given back."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import signal

@@ -1,7 +1,5 @@
 """The page about the command line says what the commands say."""
 
-from __future__ import annotations
-
 import runpy
 from pathlib import Path
 

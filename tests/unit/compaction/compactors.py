@@ -1,7 +1,5 @@
 """The compactors of one process, on the virtual clock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -4,8 +4,6 @@ It is no etcd: it knows one key, a revision that counts writes, and how far it i
 etcd answers is shown by tests/etcd.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 

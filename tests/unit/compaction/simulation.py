@@ -5,8 +5,6 @@ may be cut off. Nothing sleeps, so a hundred intervals of ten contenders take mi
 run the real round; the loop around it is the compactor's: a whole interval, then a round.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import random

@@ -1,7 +1,5 @@
 """A clock that moves only when a test says so, and a cluster that fails when it says so."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """One compactor for each cluster: its rounds, its watch and what it knows, in a time that the test moves."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator

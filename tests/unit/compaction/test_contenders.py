@@ -6,8 +6,6 @@ goes back by our doing (each asserted at the moment at which it would happen), a
 next intervals are compacted again, one by one.
 """
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """One round of the election: what is decided, what is sent, and what becomes of each answer."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

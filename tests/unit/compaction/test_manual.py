@@ -1,7 +1,5 @@
 """What the other contenders are told by hand, where etcd was compacted without the election."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

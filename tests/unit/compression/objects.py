@@ -1,7 +1,5 @@
 """Stored values for tests: good ones of each form, and one of each kind of damage."""
 
-from __future__ import annotations
-
 import google_crc32c
 
 from etcdmaint.compression import frame

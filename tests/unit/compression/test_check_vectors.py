@@ -1,7 +1,5 @@
 """The published vectors, and the script that runs another implementation's reader over them."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from concurrent.futures import ProcessPoolExecutor

@@ -1,7 +1,5 @@
 """What the pages say of the frame is so."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

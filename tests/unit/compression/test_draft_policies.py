@@ -3,8 +3,6 @@
 No other program reads it: the expected results are model-labelled from the text of the KEP.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

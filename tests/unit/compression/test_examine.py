@@ -1,7 +1,5 @@
 """Each value is counted as what it is."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

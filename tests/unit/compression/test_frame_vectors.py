@@ -1,7 +1,5 @@
 """Every vector of the frame: the results are those of Kubernetes 1.38."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

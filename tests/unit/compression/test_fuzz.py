@@ -1,7 +1,5 @@
 """The fuzz targets themselves: their corpus, and a short run of each."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

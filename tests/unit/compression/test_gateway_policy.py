@@ -1,7 +1,5 @@
 """What lies in etcd beside the objects: anyone who may write there may have written it."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

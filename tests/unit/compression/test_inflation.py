@@ -1,7 +1,5 @@
 """The cap on concurrent inflations."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

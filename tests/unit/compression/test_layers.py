@@ -3,8 +3,6 @@
 The plugin of kms has tests of its own; here are the providers that need no process beside this one.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

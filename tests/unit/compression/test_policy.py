@@ -1,7 +1,5 @@
 """The configuration file beyond the vectors: many faults at once, hostile YAML, versions, secrets."""
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import time

@@ -1,7 +1,5 @@
 """Etcd keys: there and back, the irregular ones, the unknown ones."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

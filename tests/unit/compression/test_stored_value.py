@@ -1,7 +1,5 @@
 """What lies in a value: real objects of every form, and bytes made to hurt."""
 
-from __future__ import annotations
-
 import base64
 import json
 import random

@@ -1,7 +1,5 @@
 """The vectors made by other implementations, read once and handed out one case at a time."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from functools import cache

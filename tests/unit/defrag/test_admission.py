@@ -1,7 +1,5 @@
 """The queue inside one process."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdmaint.defrag.run_queue import RunQueue

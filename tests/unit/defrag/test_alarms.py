@@ -1,7 +1,5 @@
 """When NOSPACE may be disarmed."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from etcdmaint.defrag.disarm_rule import why_nospace_must_stay

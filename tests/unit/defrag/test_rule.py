@@ -1,7 +1,5 @@
 """When a member is worth defragmenting: the table of the EtcdDefrag page, at its edges."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 import pytest

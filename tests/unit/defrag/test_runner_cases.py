@@ -1,7 +1,5 @@
 """Moments of a sweep that real etcd shows only by luck, each set up by a pretended one (`pretended`)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable

@@ -5,8 +5,6 @@ RPC while the first may run, an RPC without the Lease, the lock or the intent, a
 write after the end, a lock that is lost while its holder lives. ETCDMAINT_EXAMPLES=2000 looks further.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

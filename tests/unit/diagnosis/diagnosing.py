@@ -1,7 +1,5 @@
 """Members and facts, and what `diagnose` makes of them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """How etcd databases grow: made series, and one that a real etcd 3.7 showed, as hourly samples."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta

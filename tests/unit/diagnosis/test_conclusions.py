@@ -1,7 +1,5 @@
 """What `diagnose` says about facts: the state, the cause, and commands that can be pasted."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 So that a generated module, and a table of etcd's own numbers, can be checked without a compiler.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Addresses in every form that people write, and the map to reachable ones."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

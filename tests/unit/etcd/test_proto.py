@@ -1,7 +1,5 @@
 """The wire messages carry etcd's own numbers, and the generated module is the .proto's."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The plain data: what it shows and what it hides."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Pages of a range: every key once, and etcd never has to count everything again and again."""
 
-from __future__ import annotations
-
 import bisect
 import random
 

@@ -1,7 +1,5 @@
 """What a relay is given in tests instead of a network and of Prometheus."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

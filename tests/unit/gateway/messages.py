@@ -1,7 +1,5 @@
 """Policies and messages for a gateway between two fake peers."""
 
-from __future__ import annotations
-
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.compression.policy_file import PolicyEntry, render

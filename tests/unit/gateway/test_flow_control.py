@@ -1,7 +1,5 @@
 """Windows, budgets and turns, whatever the order in which two peers send and take."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

@@ -3,8 +3,6 @@
 These tests count objects and steps. `tests/bench/bench_gateway_lists.py` measures the time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import signal

@@ -3,8 +3,6 @@
 h2 is strict: it refuses whatever breaks the protocol, also on a stream that is over.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Both controllers that know etcd clusters, beside stand-ins for the API server and for etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from collections.abc import AsyncIterator

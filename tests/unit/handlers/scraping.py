@@ -1,7 +1,5 @@
 """Reads the gauges that the controllers show."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Gauges are made from what exists at the moment of the scrape, and from nothing else."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds what a healthy cluster says, so that each test changes just the one thing it is about."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which etcd releases are refused, and which are warned of."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdmaint.health.versions import HazardAction, find_hazards, refused_releases

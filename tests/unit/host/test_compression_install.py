@@ -1,7 +1,5 @@
 """Manifests of kube-apiserver as people keep them, and what `compression install` makes of them."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """What is read from hosts that differ from their installer's defaults. Nothing is dialled."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

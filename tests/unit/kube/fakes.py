@@ -1,7 +1,5 @@
 """A clock that only moves when it is told to, and an API server of a few dictionaries."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import itertools

@@ -1,7 +1,5 @@
 """A fake etcd that holds the Namespace kube-system."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

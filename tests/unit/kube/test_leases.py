@@ -1,7 +1,5 @@
 """The elector, on a clock that tests move and a Lease in memory."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from typing import Any

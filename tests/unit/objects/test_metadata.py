@@ -1,7 +1,5 @@
 """The metadata of protobuf objects of any kind, from real objects and from hostile bytes."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

@@ -1,7 +1,5 @@
 """The alert rules that the chart ships."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

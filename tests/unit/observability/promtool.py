@@ -1,7 +1,5 @@
 """What Prometheus' own linter says of a scrape."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The metrics that the reference page promises to users."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

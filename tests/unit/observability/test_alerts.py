@@ -1,7 +1,5 @@
 """The alerts: each fires and is silent when it should, as Prometheus itself judges them, and has its page."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

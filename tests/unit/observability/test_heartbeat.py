@@ -1,7 +1,5 @@
 """The heartbeat fails as a check when the event loop gets to nothing any more, and only then."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

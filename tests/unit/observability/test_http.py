@@ -1,7 +1,5 @@
 """The probes and the metrics, asked over a real socket."""
 
-from __future__ import annotations
-
 import socket
 
 import aiohttp

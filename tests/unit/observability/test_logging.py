@@ -1,7 +1,5 @@
 """A record is one line, and an exception in it is no traceback."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

@@ -1,7 +1,5 @@
 """Each metric keeps to the conventions, is documented, and counts what its observer is told."""
 
-from __future__ import annotations
-
 import re
 import runpy
 from pathlib import Path

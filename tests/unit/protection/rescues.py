@@ -1,7 +1,5 @@
 """A pretended etcd that is full, and its rescue."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Policies, and the API servers that load them."""
 
-from __future__ import annotations
-
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.policy_file import PolicyEntry, render

@@ -1,7 +1,5 @@
 """From an object to the bytes of the file: stable, nothing added, and judged by the file's own reader."""
 
-from __future__ import annotations
-
 import copy
 import hashlib
 import logging

@@ -1,7 +1,5 @@
 """When a downgrade is verified, and everything for which it is not."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage

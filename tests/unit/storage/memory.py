@@ -1,7 +1,5 @@
 """An etcd in memory for the scanner: revisions, compaction and failures when a test says so."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable
 from typing import Any
 

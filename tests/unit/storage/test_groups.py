@@ -1,7 +1,5 @@
 """Who is behind an object, by what it says of itself; and counts that stay bounded."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What old revisions hold, from two readings of the same keys."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdmaint.compression.resources import Keyspace

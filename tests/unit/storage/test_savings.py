@@ -1,7 +1,5 @@
 """What compression would save, by arithmetic that can be checked value by value."""
 
-from __future__ import annotations
-
 import random
 from array import array
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Going through an etcd: everything once, whatever happens on the way."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import aclosing
 

@@ -1,7 +1,5 @@
 """Whom to read from."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, RPCTimeout

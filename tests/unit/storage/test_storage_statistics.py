@@ -1,7 +1,5 @@
 """Counting: by resource and form, in a memory that does not grow with what is counted."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import AsyncGenerator

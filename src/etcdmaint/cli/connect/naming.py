@@ -5,8 +5,6 @@ etcd under that name would leave the control plane unprotected, and overwrite it
 proof, and any other etcd needs a name from the user.
 """
 
-from __future__ import annotations
-
 import click
 
 from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus

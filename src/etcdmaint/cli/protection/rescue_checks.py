@@ -4,8 +4,6 @@ History cannot be brought back, so each of these refuses the rescue beforehand: 
 could fill, live data that would keep NOSPACE armed, and a member without the memory to defragment.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from fractions import Fraction
 from functools import partial

@@ -4,8 +4,6 @@ A member that runs out of memory is killed, reclaims nothing, and leaves its unf
 `candidate` is the member with the state of its run. `health/room/defrag_memory.py` has the arithmetic.
 """
 
-from __future__ import annotations
-
 from etcdmaint.defrag.checks.context import MemberCheckContext
 from etcdmaint.defrag.checks.result import GO, RunCheckResult
 from etcdmaint.defrag.notes import NoteReason, RunNote

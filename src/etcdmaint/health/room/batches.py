@@ -8,8 +8,6 @@ one batch. `etcdutl defrag` runs the same code.
 All sizes are in bytes. docs/benchmarks.md has the measurements.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Compares the memory that a defragmentation needs (`batches.py`) with what a member has. Does no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -7,8 +7,6 @@ A regular round writes into compact_rev_key the revision at which the round befo
 such write shows both the compactor and its interval. An early compaction writes the revision of a sample.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdmaint.clock import Clock

@@ -4,8 +4,6 @@ Both rescues decide this once, before they drop history. Their runs do not ask a
 the compaction would leave etcd full and without its history.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from etcdmaint.etcd.target import Target

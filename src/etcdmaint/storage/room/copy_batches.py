@@ -4,8 +4,6 @@
 mixed values, the 10,000 largest can take four times as much as the heaviest batch.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from contextlib import aclosing

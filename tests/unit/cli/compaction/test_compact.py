@@ -3,8 +3,6 @@
 tests/etcd/test_compaction_cli.py has real ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from types import SimpleNamespace

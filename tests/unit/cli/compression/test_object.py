@@ -1,7 +1,5 @@
 """Following and editing the StorageCompressionConfiguration from the command line."""
 
-from __future__ import annotations
-
 from contextlib import aclosing
 from unittest.mock import AsyncMock
 

@@ -1,7 +1,5 @@
 """What `etcdmaint connect` writes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import yaml

@@ -1,7 +1,5 @@
 """A run as the terminal shows it."""
 
-from __future__ import annotations
-
 from etcdmaint.cli.defrag.run import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.endpoint import Endpoint

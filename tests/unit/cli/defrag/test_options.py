@@ -1,7 +1,5 @@
 """The rule from flags: the table of the EtcdDefrag page, and its contradictions."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import Any
 

@@ -1,7 +1,5 @@
 """How a run's result is told at a terminal."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """What a person sees of a run, and what Ctrl-C does to it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """What `etcdmaint status` makes of the members' answers."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

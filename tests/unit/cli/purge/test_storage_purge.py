@@ -1,7 +1,5 @@
 """Which objects `etcdmaint storage purge` takes, and what it makes of an API server's answers."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

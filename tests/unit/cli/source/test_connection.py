@@ -1,7 +1,5 @@
 """The connection flags: etcdctl's words and variables, and what is refused."""
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The etcd of a control-plane host, found by the files that its installer left there."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Resources by the names that kubectl takes."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdmaint.cli.source.resource_names import resource_named

@@ -1,7 +1,5 @@
 """Reading a key back to what was deleted, and without a majority."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any

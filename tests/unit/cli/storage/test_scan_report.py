@@ -1,7 +1,5 @@
 """What a scan writes, whatever lies in etcd."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import AsyncIterator

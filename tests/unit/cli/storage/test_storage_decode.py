@@ -1,7 +1,5 @@
 """`etcdmaint storage decode` and `encode`: layers on and off, exit codes, and what is never shown."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

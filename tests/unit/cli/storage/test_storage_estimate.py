@@ -1,7 +1,5 @@
 """`storage estimate` over an etcd in memory: what compression saves, and what becomes of the file."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

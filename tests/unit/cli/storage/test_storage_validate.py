@@ -1,7 +1,5 @@
 """`etcdmaint storage validate`, and what it renders."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Encryption chains with fake KMS plugins, and values for them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """A clock that stands still until told, and a KMS plugin of the test's own."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Encryption configurations for tests, in few words."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

@@ -4,8 +4,6 @@
 when something did that must not.
 """
 
-from __future__ import annotations
-
 import base64
 from functools import cache
 

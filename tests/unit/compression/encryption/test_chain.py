@@ -1,7 +1,5 @@
 """Who writes, who reads, what is stale, and what an error says."""
 
-from __future__ import annotations
-
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """Every cipher over any bytes: round trips, one flipped bit, what an envelope costs."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 

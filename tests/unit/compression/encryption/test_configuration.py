@@ -1,7 +1,5 @@
 """The file: every fault at once, with its path and line, and not one byte of it repeated."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

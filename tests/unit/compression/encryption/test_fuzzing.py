@@ -1,7 +1,5 @@
 """The fuzz target itself: its good inputs are good, and a short run of it finds nothing."""
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import given

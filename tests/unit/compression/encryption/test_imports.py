@@ -1,7 +1,5 @@
 """What is loaded by whom: a file is validated without any cipher, and gRPC comes with a plugin."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """kms against a real plugin on a unix socket: calls, seeds, rotation, and when things go wrong."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import tempfile

@@ -1,7 +1,5 @@
 """The generated messages are those of the .proto beside them, and those of Kubernetes."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every vector of encryption at rest: made by Kubernetes' own transformers, read and written by ours."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The connection of a run: whom it asks, and that none is left open."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The controllers' deadline as a warning and as a limit, with a pretended etcd at 50 MB/s."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """How long a turn will take, what it may take, and what is kept of it: tables of cases."""
 
-from __future__ import annotations
-
 import json
 import math
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The lock's value, and who is dead."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Whether a reader has to wait for a run."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

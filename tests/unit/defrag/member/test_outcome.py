@@ -1,7 +1,5 @@
 """What became of a member that may have been asked: every kind of evidence, and what it proves."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """An EtcdDefragPolicy in a world whose clock is moved by hand: what the controller does, without a server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any

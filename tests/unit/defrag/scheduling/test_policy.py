@@ -1,7 +1,5 @@
 """What a policy does with ticks, holds and results, by a clock that is moved by hand."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 from typing import Any

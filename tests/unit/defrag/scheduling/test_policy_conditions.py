@@ -1,7 +1,5 @@
 """When the state of its cluster makes a policy act, and with which rule."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """The ticks of schedules, held against what robfig/cron said (cron_robfig.json), and daylight saving."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from itertools import islice

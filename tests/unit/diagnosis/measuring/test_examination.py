@@ -1,7 +1,5 @@
 """Tests that the write rates of a diagnosis do not depend on how long the members take to answer."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 from unittest.mock import Mock

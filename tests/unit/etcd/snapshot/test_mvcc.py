@@ -1,7 +1,5 @@
 """Records that are decoded together are what they are one by one, whatever is damaged."""
 
-from __future__ import annotations
-
 import random
 import struct
 

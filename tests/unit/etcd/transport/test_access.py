@@ -1,7 +1,5 @@
 """TLS from bytes and logins: what is refused, and what must never be seen."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import sys

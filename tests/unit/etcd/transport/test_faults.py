@@ -1,7 +1,5 @@
 """Codes and texts of each etcd release, and what they become."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

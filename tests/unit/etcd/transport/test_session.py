@@ -1,7 +1,5 @@
 """One log-in for however many calls need one."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdmaint.errors import AuthenticationFailed, MemberUnreachable, RPCTimeout

@@ -1,7 +1,5 @@
 """What the operator sees of an EtcdConnection."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from datetime import UTC, datetime

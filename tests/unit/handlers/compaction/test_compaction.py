@@ -1,7 +1,5 @@
 """Which objects have their cluster compacted, and what is told of it: one condition, one event at each turn."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What gateways compress, for the controller of compression."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdmaint.api.conditions import Condition

@@ -1,7 +1,5 @@
 """What the status says of what is stored, and what it must not say."""
 
-from __future__ import annotations
-
 import json
 import random
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """What is published, what is said and when an audit runs: the controller without servers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from datetime import datetime, timedelta

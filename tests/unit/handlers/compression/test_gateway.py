@@ -1,7 +1,5 @@
 """When gateways have a policy; the publisher itself is tested in tests/etcd."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from unittest.mock import Mock
 

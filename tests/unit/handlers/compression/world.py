@@ -1,7 +1,5 @@
 """The controller of compression, with fakes for the API server and etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from collections.abc import AsyncIterator, Callable

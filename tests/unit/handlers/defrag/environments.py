@@ -1,7 +1,5 @@
 """The environment of a run, beside a fake API server."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any

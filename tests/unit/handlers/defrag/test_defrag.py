@@ -1,7 +1,5 @@
 """When an EtcdDefrag is carried out, and when the object may go."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

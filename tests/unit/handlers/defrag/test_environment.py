@@ -1,7 +1,5 @@
 """What a run is told of the world, and how its record is kept."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator

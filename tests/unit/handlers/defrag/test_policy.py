@@ -1,7 +1,5 @@
 """What the controller of policies asks of the API server, and what it makes of the answers."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import replace
 from datetime import timedelta

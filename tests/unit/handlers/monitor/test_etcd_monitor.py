@@ -1,7 +1,5 @@
 """How a connection is kept while the Kubernetes API, the spec or etcd changes, and how etcd is probed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import partial

@@ -1,7 +1,5 @@
 """How kopf is told to behave."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import AsyncIterator

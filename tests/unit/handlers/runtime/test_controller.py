@@ -1,7 +1,5 @@
 """What the loop does for every kind: when an object is reconciled, and what an error costs the others."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Any

@@ -1,7 +1,5 @@
 """No namespace takes every place."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter

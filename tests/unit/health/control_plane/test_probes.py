@@ -1,7 +1,5 @@
 """Liveness probes as Pods and static manifests have them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

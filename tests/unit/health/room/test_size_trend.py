@@ -1,7 +1,5 @@
 """When a database is full: on series that grow, burst, swing and fall."""
 
-from __future__ import annotations
-
 import math
 from datetime import timedelta
 

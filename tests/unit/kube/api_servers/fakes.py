@@ -1,7 +1,5 @@
 """Fake API servers over the same objects, with or without a gateway."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from datetime import timedelta

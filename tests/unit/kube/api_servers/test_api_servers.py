@@ -1,7 +1,5 @@
 """Which API servers read through a gateway, and whether the next upgrade would lead them past it."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The proof that an etcd is the API server's own: read undecoded, and nothing else is one."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 from typing import Any

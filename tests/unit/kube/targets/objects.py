@@ -1,7 +1,5 @@
 """The objects from which a target is read."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcdmaint.kube.targets.credentials import SecretData

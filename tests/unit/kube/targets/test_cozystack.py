@@ -1,7 +1,5 @@
 """Another operator's objects, read: the whole table of its states, of TLS, of names."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

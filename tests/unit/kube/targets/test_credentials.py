@@ -1,7 +1,5 @@
 """Secrets: what is wrong is said with the Secret and the key, and never with what they hold."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 tests/etcd/test_rescue.py has real servers that are really full.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

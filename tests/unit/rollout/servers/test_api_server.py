@@ -1,7 +1,5 @@
 """What is asked of API servers, against a small one that says what a test wants it to say."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator, Callable, Iterator
 from datetime import UTC, datetime, timedelta

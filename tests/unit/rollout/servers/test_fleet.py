@@ -1,7 +1,5 @@
 """When API servers count as converged, and what a migration does when they no longer are."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

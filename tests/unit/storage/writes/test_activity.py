@@ -1,7 +1,5 @@
 """Counting writes: in bounded memory, fading, and honest about what was not seen."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace
