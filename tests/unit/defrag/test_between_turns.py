@@ -2,11 +2,12 @@
 
 import asyncio
 from dataclasses import replace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from etcdmaint.defrag.record import RunOutcome
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.health.leadership.lease_sample import TRANSFER_KEY
 from etcdmaint.health.leadership.leases import LeaseSample
 
@@ -113,3 +114,21 @@ def test_after_a_pause_the_lock_is_not_taken_again_before_the_cluster_is_healthy
     scene.before("look", resume)
     scene.run()
     assert scene.writes == []
+
+
+def test_the_overhead_of_a_paused_run_is_its_time_without_its_turns():
+    scene = Scene(world=World([30.0, 30.0, 30.0]))
+    target, paused = scene.target, replace(scene.target, pause_message="by an annotation")
+    scene.before("defragmented", lambda: setattr(scene, "target", paused))
+    scene.before("revoke")
+    scene.before("look", lambda: setattr(scene, "target", target))
+    metrics = Mock()
+
+    async def main():
+        deps = replace(scene.dependencies(), instrumentation=metrics)
+        state = (await Runner(deps, connect=scene.connect).run()).state
+        return (state.completed_at - state.started_at).total_seconds()
+
+    seconds = timeless(main())
+    assert not scene.planned
+    metrics.sweep_overhead_seconds.assert_called_once_with(pytest.approx(seconds - 90, abs=0.1))
