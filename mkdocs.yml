@@ -92,6 +92,7 @@ nav:
       - benchmarks.md
       - benchmarks/compression.md
   - For contributors:
+      - contributors/run.md
       - contributors/release.md
       - contributors/check-another-implementation.md
       - decisions/README.md
