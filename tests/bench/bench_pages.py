@@ -29,10 +29,11 @@ REWRITE_SCAN = """
 import asyncio, sys, click
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
 from etcdmaint.cli.source.connection import with_connection
-from etcdmaint.cli.source.scanning import ScanOptions, reading_cluster
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal, RewritePass
 from etcdmaint.storage.scan import ScanProgress
+from etcdmaint.storage.scan_options import ScanOptions
 
 async def scan(connection):
     async with reading_cluster(connection, ScanOptions(Keyspace())) as etcd:

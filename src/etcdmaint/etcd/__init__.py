@@ -13,5 +13,5 @@ Every failure is a subclass of `etcdmaint.errors.EtcdError`, chosen by gRPC's co
 since both differ between releases. A call is repeated only if etcd has refused it before it began.
 
 `target.py` says how to reach one cluster. `snapshot/` reads etcd's files without a server, and `local/`
-measures a member on this host.
+measures a member on this host. `command_connection.py` is what the work of a command gets from `cli`.
 """

@@ -8,13 +8,13 @@ import pytest
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.compression import object_writer
-from etcdmaint.cli.source.scanning import ScanOptions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.kube.resources import PODS
 from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.rollout.migration.checked_write import ChangedByWrite
 from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.storage.scan_options import ScanOptions
 from tests.unit.compression.objects import JSON, entry
 
 KEY = b"/registry/example.com/databases/shop/a"

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint.cli.storage.export_reading import ExportReader
+from etcdmaint.storage.export_reading import ExportReader
 from tests.unit.cli.fake_plane import FakePlane
 
 

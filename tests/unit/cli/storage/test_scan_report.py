@@ -12,10 +12,12 @@ import pytest
 
 from etcdmaint.cli import console
 from etcdmaint.cli.commands import storage_scan
-from etcdmaint.cli.source.scanning import ClusterScan, show_scan_progress
+from etcdmaint.cli.reporter import TERMINAL
+from etcdmaint.cli.source.scanning import show_scan_progress
 from etcdmaint.compression import frame
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Header, Member, MemberStatus
+from etcdmaint.storage.reading import ClusterScan
 from etcdmaint.storage.scan import Scanner, ScanProgress
 from tests.unit.cli.commandline import CommandLine, one_sentence
 from tests.unit.compression import objects
@@ -45,7 +47,7 @@ def etcd(monkeypatch: pytest.MonkeyPatch) -> MemoryEtcd:
         )
         source: Any = memory
         scanner = Scanner(source, clock=memory.clock, lock=Alone(), bytes_per_second=None)
-        yield ClusterScan(cluster, scanner, 5.0)
+        yield ClusterScan(cluster, scanner, 5.0, TERMINAL)
 
     monkeypatch.setattr(storage_scan, "open_scan", opened)
     for number in range(10):

@@ -7,10 +7,11 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.cli.source.scanning import ClusterScan
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.cli.storage.estimate import scan as estimate_scan
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, MemberStatus
+from etcdmaint.storage.reading import ClusterScan
 from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.commandline import CommandLine
 from tests.unit.compression import objects
@@ -55,7 +56,10 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> Cluster:
         source: Any = cluster.memory
         among: Any = cluster
         yield ClusterScan(
-            among, Scanner(source, clock=source.clock, lock=Alone(), bytes_per_second=None), 5.0
+            among,
+            Scanner(source, clock=source.clock, lock=Alone(), bytes_per_second=None),
+            5.0,
+            TERMINAL,
         )
 
     monkeypatch.setattr(estimate_scan, "open_scan", opened)

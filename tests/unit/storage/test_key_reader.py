@@ -7,14 +7,15 @@ from typing import Any
 import pytest
 
 from etcdmaint.cli.commands import storage_get
-from etcdmaint.cli.storage.export_reading import ExportReader
-from etcdmaint.cli.storage.key_reader import MAX_GAP, MemberKeyReader, SearchLimitReached
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.cli.storage.stored_object import ValueDecoder
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput, NoLeader, RevisionCompacted
 from etcdmaint.etcd.types import Header, Member, RangeResult
 from etcdmaint.storage.export.collector import Export
 from etcdmaint.storage.export.selection import ExportSelection
+from etcdmaint.storage.export_reading import ExportReader
+from etcdmaint.storage.key_reader import MAX_GAP, MemberKeyReader, SearchLimitReached
 from tests.unit.storage.memory import MemoryEtcd
 
 KEY = b"/registry/pods/a/p"
@@ -64,7 +65,7 @@ def cluster() -> Any:
 
 
 async def history(cluster: Any) -> list[int | bytes]:
-    reader = await MemberKeyReader.find(cluster, KEY, 1.0)
+    reader = await MemberKeyReader.find(cluster, KEY, 1.0, TERMINAL.print_note)
     return [
         found if isinstance(found, int) else found.value async for found in reader.revisions(KEY)
     ]
@@ -128,7 +129,9 @@ def write(cluster: Any, key: bytes, value: bytes | None, then: int = 0) -> int:
 
 
 async def limited_reader(cluster: Any) -> MemberKeyReader:
-    return replace(await MemberKeyReader.find(cluster, KEY, 1.0), max_reads=MAX_READS)
+    return replace(
+        await MemberKeyReader.find(cluster, KEY, 1.0, TERMINAL.print_note), max_reads=MAX_READS
+    )
 
 
 async def revision_to_export(cluster: Any, *namespaces: str, resource: str = "pods") -> int:
@@ -136,7 +139,7 @@ async def revision_to_export(cluster: Any, *namespaces: str, resource: str = "po
         return value
 
     export = Export(ExportSelection(namespaces=namespaces), Keyspace(), plaintext)
-    reader = ExportReader(export, plaintext, deleted=Location("", resource, "", "p"))
+    reader = ExportReader(export, plaintext, TERMINAL, deleted=Location("", resource, "", "p"))
     return await reader._choose_revision(await limited_reader(cluster))
 
 

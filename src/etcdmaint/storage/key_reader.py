@@ -12,7 +12,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Self
 lazy from collections.abc import Awaitable, Callable
 
-from etcdmaint.cli import console
 from etcdmaint.errors import EtcdError, EtcdmaintError, RevisionCompacted
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
@@ -106,7 +105,9 @@ class MemberKeyReader:
     max_reads: int = MAX_READS
 
     @classmethod
-    async def find(cls, cluster: ClusterClient, key: bytes, timeout: float) -> Self:
+    async def find(
+        cls, cluster: ClusterClient, key: bytes, timeout: float, warn: Callable[[str], None]
+    ) -> Self:
         """Return a reader of the first voter that answers. Without a majority, warn and read from it alone.
 
         So a missing majority is waited for only once. Raises EtcdError if no member answers.
@@ -126,7 +127,7 @@ class MemberKeyReader:
         except EtcdError as error:
             fault = error
         client, response = await ask_any_voter(cluster, ask(alone=True))
-        console.print_note(
+        warn(
             f"no majority confirms the read ({fault}); reading from {client.endpoint} alone, which may be "
             "behind"
         )

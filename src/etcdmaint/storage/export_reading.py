@@ -8,16 +8,9 @@ import asyncio
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from etcdmaint.cli.progress import show_activity
-from etcdmaint.cli.source.scanning import ClusterScan, show_scan_progress
-from etcdmaint.cli.storage.key_reader import (
-    FileKeyReader,
-    KeyReader,
-    MemberKeyReader,
-    SearchLimitReached,
-)
 from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.errors import InvalidInput, RevisionCompacted
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.quantities import format_list
@@ -25,6 +18,13 @@ from etcdmaint.storage.export.collector import Export
 from etcdmaint.storage.export.manifest_maker import Plaintext
 from etcdmaint.storage.export_source import before_deletion, keys_at, live_spans, prefixes_of
 from etcdmaint.storage.history import oldest_revision
+from etcdmaint.storage.key_reader import (
+    FileKeyReader,
+    KeyReader,
+    MemberKeyReader,
+    SearchLimitReached,
+)
+from etcdmaint.storage.reading import ClusterScan
 from etcdmaint.storage.scan import ScanProgress
 
 # As in etcd's API, revision 0 asks for the newest.
@@ -47,6 +47,7 @@ class ExportReader:
 
     export: Export
     plaintext: Plaintext
+    reporter: Reporter
     revision: int | None = None
     deleted: Location | None = None
 
@@ -65,7 +66,9 @@ class ExportReader:
     async def read_cluster(self, source: ClusterScan) -> int:
         """Fill the export from a running etcd, and return the revision. Raises InvalidInput and EtcdError."""
         root = self.export.keyspace.root
-        member = await MemberKeyReader.find(source.cluster, root, source.timeout)
+        member = await MemberKeyReader.find(
+            source.cluster, root, source.timeout, self.reporter.print_note
+        )
         ranges = RangeReader(member.client, timeout=source.timeout)
         revision = await self._choose_revision(member)
         if revision == _NEWEST:
@@ -75,7 +78,7 @@ class ExportReader:
         try:
             spans = await live_spans(self.export, ranges, revision)
             progress = ScanProgress(spans, revisions=[revision])
-            async with show_scan_progress(progress):
+            async with source.show_progress(progress):
                 await source.scanner.feed(progress, self.export.take, exact=True)
         except RevisionCompacted as error:
             raise RevisionCompacted(
@@ -120,7 +123,7 @@ class ExportReader:
         for namespace in namespaces:
             key = self.export.keyspace.key(replace(location, namespace=namespace))
             try:
-                with show_activity("searching for the deletion"):
+                with self.reporter.show_activity("searching for the deletion"):
                     revision = await before_deletion(reader.revisions(key), self.plaintext)
             except SearchLimitReached as limit:
                 limit_message = str(limit)
