@@ -28,7 +28,7 @@ LARGE_VALUES = ((1_500, 100_000), (400, 1_048_576))
 REWRITE_SCAN = """
 import asyncio, sys, click
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
-from etcdmaint.cli.source.connection import with_connection
+from etcdmaint.cli.source.with_connection import with_connection
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal, RewritePass

@@ -20,7 +20,7 @@ from etcdmaint.cli.connect.statefulset import _size_notes
 from etcdmaint.cli.pod_advice import remember_statefulset_flags
 from etcdmaint.cli.protection.probe_advice import ProbeAdvice
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
-from etcdmaint.cli.source.connection import with_connection
+from etcdmaint.cli.source.with_connection import with_connection
 from etcdmaint.cli.source_flag_advice import remember_source_flags
 from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.defrag.record import MemberRow

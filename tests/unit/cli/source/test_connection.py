@@ -9,9 +9,10 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
-from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.connection_flags import CONNECTION_OPTIONS
 from etcdmaint.cli.source.etcdctl_options import target_from
+from etcdmaint.cli.source.with_connection import with_connection
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
