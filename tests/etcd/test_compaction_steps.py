@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from etcdmaint.cli.compaction.compacting import compact_until_now
 from etcdmaint.cli.compaction.meter import CompactionMeter
+from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.errors import ClusterNotHealthy

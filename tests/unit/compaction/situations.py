@@ -8,6 +8,7 @@ from unittest.mock import Mock
 
 from etcdmaint.cli.compaction import prediction, stepping
 from etcdmaint.cli.compaction.meter import CompactionMeter
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.compaction.compactor import Compactor
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.health.room.fit import ValueSizes
@@ -93,6 +94,7 @@ class Stage(Protected):
             open=opened,
             flags="--profile=k3s",
             object_name=None,
+            reporter=TERMINAL,
         )
 
     async def regular_round(self, compactors):

@@ -6,8 +6,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.compaction.compacting import compact_by_election, compact_until_now
+from etcdmaint.cli.compaction.compacting import compact_by_election
 from etcdmaint.cli.compaction.prediction import obstacle_to_compact
+from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.backups import (

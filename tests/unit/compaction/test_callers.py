@@ -4,12 +4,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.compaction.compacting import (
-    compact_by_election,
-    compact_until_now,
-    rehearse_round,
-)
+from etcdmaint.cli.compaction.compacting import compact_by_election, rehearse_round
 from etcdmaint.cli.compaction.disk_check import DiskCheck
+from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.cli.diagnosis import command_checks
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ClusterNotHealthy

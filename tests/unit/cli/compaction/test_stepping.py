@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.cli.compaction import stepping
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.etcd.target import Target
 from etcdmaint.storage.scan import MAX_FAILURES
@@ -43,7 +44,9 @@ def steps(monkeypatch):
 
 async def compact():
     target = Target(seeds=())
-    await stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY, None)
+    await stepping.compact_after(
+        Mock(command_timeout=5, target=target, reporter=TERMINAL), FakeEtcd(), HISTORY, None
+    )
 
 
 async def test_a_fault_during_the_wait_does_not_shorten_the_history(steps):

@@ -6,12 +6,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.compaction.compacting import (
-    compact_by_election,
-    compact_until_now,
-    rehearse_round,
-)
+from etcdmaint.cli.compaction.compacting import compact_by_election, rehearse_round
 from etcdmaint.cli.compaction.meter import CompactionMeter
+from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.local.disk import MeasuredDisk
