@@ -12,8 +12,9 @@ from functools import partial
 
 import pytest
 
+from etcdmaint.api.object_name import ObjectName
 from etcdmaint.cli.diagnosis.cluster_facts import _read_automation
-from etcdmaint.cli.options import KubernetesOptions, ObjectName
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.target import Target
 from etcdmaint.kube.api_servers import watch_cache

@@ -292,7 +292,7 @@ setattr(holder, name, fatal)
 main()
 """
 STEPS = (
-    ("etcdmaint.cli.compression.gateways.gateway_object", "GatewayObject.wait", 1),
+    ("etcdmaint.rollout.by_command.gateways.gateway_object", "GatewayObject.wait", 1),
     ("etcdmaint.cli.commands.gateway_disable", "ProposedRewrite.run", 1),
     ("etcdmaint.rollout.rewrite.in_etcd", "Rewriter._write", 10),
     ("etcdmaint.cli.commands.gateway_disable", "compact_until_now", 1),

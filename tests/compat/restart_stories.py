@@ -14,7 +14,7 @@ from tests.controlplane.processes import wait_until
 # Only the step with which `gateway enable` and `compression migrate` begin to rewrite values.
 _BEGIN_REWRITE = """
 import asyncio, sys
-from etcdmaint.cli.compression.unfinished import UnfinishedMark
+from etcdmaint.rollout.by_command.unfinished import UnfinishedMark
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target

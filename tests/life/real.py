@@ -18,8 +18,8 @@ import threading
 import time
 from datetime import datetime
 
-from etcdmaint.cli.compression.plan import render_policy_file
 from etcdmaint.cli.connect.objects import NAME, NAMESPACE, POLICY
+from etcdmaint.rollout.by_command.control_plane import render_policy_file
 from etcdmaint.storage.usage import file_bytes
 from tests.cluster import objects
 from tests.cluster.operators import OperatorProcess, grant_everywhere

@@ -10,4 +10,5 @@ again, so that they follow a new policy. Begin with `reconcile/decision.py`, whi
 - Which values are written again? `plan.py`. Has etcd room for that? `migration/room.py`.
 - How are they written? `migration/` through the API server, and `rewrite/` directly in etcd.
 - Is a downgrade safe? `verification.py`.
+- What do the commands do that the operator does not? `by_command/`.
 """

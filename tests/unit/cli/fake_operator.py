@@ -4,10 +4,10 @@ from contextlib import nullcontext
 
 from etcdmaint.api.custom_resources.compression import COMPRESSIONS
 from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
-from etcdmaint.cli.compression import plan
 from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.compression.frame import decode, encode
 from etcdmaint.kube.client import Forbidden
+from etcdmaint.rollout.by_command import control_plane
 from tests.unit.cli.fake_plane import SERVED, FakePlane, key_of
 from tests.unit.cli.fake_servers import servers
 from tests.unit.handlers.compression.world import V1_38, Api
@@ -71,7 +71,7 @@ class FakeOperator(Api):
         report = self.reports.pop(0)
         self.story.append(report.get("phase", "report"))
         self.on_report()
-        file = plan.render_policy_file(self.spec).hash
+        file = control_plane.render_policy_file(self.spec).hash
         if report == COMPLETE and self.restarts:
             self.plane.fleet = servers(file)
         status = {"observedGeneration": 1, "migration": {"hash": file}}

@@ -9,9 +9,9 @@ import pytest
 from click.testing import CliRunner
 
 from etcdmaint.api.names import Resource
+from etcdmaint.api.object_name import ObjectName
 from etcdmaint.cli.commands import finalizers
 from etcdmaint.cli.commands.finalizers import wait_for_release
-from etcdmaint.cli.options import ObjectName
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import PODS
 from tests.unit.clock import FakeClock

@@ -201,6 +201,7 @@ def _failing(monkeypatch: pytest.MonkeyPatch, error: BaseException) -> None:
         (KeyboardInterrupt(), 130),
         (click.Abort(), 130),
         (click.ClickException("needs a package"), 1),
+        (errors.CommandFailed("is refused"), 1),
         (ExceptionGroup("", [ExceptionGroup("", [errors.LockHeld("x")])]), 3),
         (ExceptionGroup("", [ValueError(), errors.UnsafeEtcdVersion("3.5.0")]), 1),
         (ZeroDivisionError("never shown"), 1),

@@ -5,10 +5,10 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.compression.unfinished import UnfinishedMark
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.target import Target
+from etcdmaint.rollout.by_command.unfinished import UnfinishedMark
 from tests.unit.cli.compressed_pods import BARE, KEY, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate, report
 from tests.unit.storage.fake_etcd import FakeEtcd

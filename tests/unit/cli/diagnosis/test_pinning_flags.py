@@ -5,8 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdmaint.api.object_name import ObjectName
 from etcdmaint.cli.diagnosis.identity import pinning_flags
-from etcdmaint.cli.options import KubernetesOptions, ObjectName
+from etcdmaint.cli.options import KubernetesOptions
 
 
 @pytest.mark.parametrize(

@@ -11,9 +11,9 @@ from typing import Any, Self
 
 import pytest
 
+from etcdmaint.api.object_name import ObjectName
 from etcdmaint.cli.console import show, to_json_data
 from etcdmaint.cli.diagnosis.cluster_report import ClusterReport, read_forecast, survey_members
-from etcdmaint.cli.options import ObjectName
 from etcdmaint.compaction.manual import History
 from etcdmaint.defrag.locking.lock import HeldLock, LockValue
 from etcdmaint.diagnosis.summary import read_error_of, summarize

@@ -2,9 +2,9 @@
 
 import pytest
 
+from etcdmaint.api.object_name import ObjectName
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.cli.diagnosis.cluster_facts import _unknown_sizes
-from etcdmaint.cli.options import ObjectName
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.target import Target

@@ -7,9 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
+from etcdmaint.api.object_name import ObjectName
 from etcdmaint.cli.diagnosis.advised_flags import with_advised_flags
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.cli.options import KubernetesOptions, ObjectName
+from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup

@@ -3,12 +3,13 @@
 import pytest
 
 from etcdmaint.api.custom_resources.compression import COMPRESSIONS
-from etcdmaint.cli.compression.object import CompressionObject
-from etcdmaint.cli.options import ObjectName
+from etcdmaint.api.object_name import ObjectName
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.handlers.compression import controller
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.kube.resources import ETCD_CLUSTERS
+from etcdmaint.rollout.by_command.compression_object import CompressionObject
 from tests.unit.handlers.compression.gateways import CONFIGMAPS, Policies
 from tests.unit.handlers.compression.world import (
     AUDITED,
@@ -168,7 +169,7 @@ async def test_the_older_of_two_without_a_kind_wins_and_a_tenants_does_not_count
 
 async def test_the_commands_edit_the_object_that_the_operator_follows(world):
     """Otherwise they would create a second one, which displaces it."""
-    commands = CompressionObject(world.api, ObjectName("ns", "etcd"))
+    commands = CompressionObject(world.api, ObjectName("ns", "etcd"), TERMINAL)
     world.put("older", NOTHING | NO_KIND)
     migration = {"migration": {"enabled": True}}
     edited = await commands.replace_spec(await commands.find(), migration)

@@ -3,15 +3,16 @@
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
-import click
 import pytest
 
 from etcdmaint.api.names import Resource
-from etcdmaint.cli.compression import object_writer
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import CommandFailed
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.kube.resources import PODS
 from etcdmaint.objects.definition import CrdVersions
+from etcdmaint.rollout.by_command.migration import object_writer
 from etcdmaint.rollout.migration.checked_write import ChangedByWrite
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.scan_options import ScanOptions
@@ -30,7 +31,7 @@ async def migrate(monkeypatch, generation, *, accept_changes=False, fault=None, 
     monkeypatch.setattr(object_writer, "ask_any_voter", AsyncMock(return_value=answer))
     monkeypatch.setattr(object_writer.CheckedWrite, "run", run)
     writer = object_writer.ObjectWriter(
-        SimpleNamespace(api=None, scope=ScanOptions(Keyspace())),
+        SimpleNamespace(api=None, reporter=TERMINAL, scope=ScanOptions(Keyspace())),
         SimpleNamespace(cluster=None),
         Resource("example.com", "v1", "databases", "Database"),
         accept_changes=accept_changes,
@@ -63,7 +64,7 @@ async def test_a_conflict_without_a_change_does_not_count_as_migrated(monkeypatc
 async def test_a_write_that_has_changed_an_object_ends_the_migration(monkeypatch):
     with pytest.raises(ExceptionGroup) as raised:
         await migrate(monkeypatch, 1, fault=ChangedByWrite("spec"))
-    assert raised.group_contains(click.ClickException, match="has stopped")
+    assert raised.group_contains(CommandFailed, match="has stopped")
 
 
 async def test_a_failed_conversion_webhook_is_named_first(monkeypatch):
@@ -94,7 +95,7 @@ async def test_an_object_that_may_have_a_newer_revision_is_told_from_a_refused_o
     monkeypatch.setattr(object_writer, "ask_any_voter", AsyncMock(return_value=answer))
     monkeypatch.setattr(object_writer.CheckedWrite, "run", AsyncMock(side_effect=fault))
     monkeypatch.setattr("etcdmaint.rollout.migration.by_api._RETRY_FOR", 0)
-    plane = SimpleNamespace(api=None, scope=ScanOptions(Keyspace()))
+    plane = SimpleNamespace(api=None, reporter=TERMINAL, scope=ScanOptions(Keyspace()))
     etcd = SimpleNamespace(cluster=None)
     writer = object_writer.ObjectWriter(plane, etcd, PODS, accept_changes=False)
     for _ in range(2):
@@ -117,7 +118,7 @@ async def test_only_four_unanswered_writes_in_a_row_end_the_attempts(
     run = AsyncMock(side_effect=faults)
     monkeypatch.setattr(object_writer.CheckedWrite, "run", run)
     monkeypatch.setattr("etcdmaint.rollout.migration.by_api._RETRY_FOR", 0)
-    plane = SimpleNamespace(api=None, scope=ScanOptions(Keyspace()))
+    plane = SimpleNamespace(api=None, reporter=TERMINAL, scope=ScanOptions(Keyspace()))
     writer = object_writer.ObjectWriter(plane, None, PODS, accept_changes=False)
     await writer.write([PendingValue(1, b"/registry/pods/shop/%d" % n, 1) for n in range(8)])
     assert (run.call_count, writer.left.count) == (tried, left)

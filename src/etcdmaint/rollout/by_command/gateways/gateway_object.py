@@ -14,19 +14,18 @@ from copy import deepcopy
 from functools import partial
 from typing import Any, Final
 
-import click
-
-from etcdmaint.cli import console
-from etcdmaint.cli.compression.gateways.spec import (
+from etcdmaint.errors import CommandFailed
+from etcdmaint.etcd.command_connection import Reporter
+from etcdmaint.rollout.by_command.compression_object import CompressionObject, KindMissing
+from etcdmaint.rollout.by_command.gateways.spec import (
     copy_policy_into_spec,
     remove_resource,
     restore_resource,
     select_resource,
 )
-from etcdmaint.cli.compression.object import CompressionObject, KindMissing
 lazy from etcdmaint.api.conditions import find_condition
 lazy from etcdmaint.api.custom_resources.compression import COMPRESSIONS, StorageCompressionStatus
-lazy from etcdmaint.cli.options import ObjectName
+lazy from etcdmaint.api.object_name import ObjectName
 lazy from etcdmaint.compression.gateway_policy import GatewayPolicy
 lazy from etcdmaint.kube.api_servers.refused_probe import (
     add_probe_rights_advice,
@@ -50,15 +49,19 @@ class GatewayObject(CompressionObject):
     """
 
     def __init__(
-        self, api: KubeApi, connection: ObjectName | None, in_etcd: GatewayPolicy | None = None
+        self,
+        api: KubeApi,
+        connection: ObjectName | None,
+        reporter: Reporter,
+        in_etcd: GatewayPolicy | None = None,
     ) -> None:
-        super().__init__(api, connection)
+        super().__init__(api, connection, reporter)
         self._policy_in_etcd = in_etcd
 
     async def find_if_installed(self) -> Json | None:
         """Return the connection's object, or None if there is none or the CRD is not installed.
 
-        Raises ClickException if the cluster follows the object of another connection instead.
+        Raises CommandFailed if the cluster follows the object of another connection instead.
         """
         try:
             return await self.find_unless_elsewhere()
@@ -158,7 +161,7 @@ class GatewayObject(CompressionObject):
                 message += f". Check that it runs. If it is uninstalled, {without_operator}"
             if message != last_message:
                 last_message = message
-                console.print_note(f"waiting: {add_probe_rights_advice(message)}")
+                self._reporter.print_note(f"waiting: {add_probe_rights_advice(message)}")
             may_bypass_gateways = reason in _GATEWAY_USE_UNPROVEN
             # Other flags do not help if RBAC has refused the read that would prove the use of gateways.
             if tell_flags and may_bypass_gateways and not mentions_refused_probe(message):
@@ -167,14 +170,14 @@ class GatewayObject(CompressionObject):
 
 
 def _take_over_from_api_servers(spec: Json) -> None:
-    """Remove spec.migration, or raise ClickException if API servers use this spec.
+    """Remove spec.migration, or raise CommandFailed if API servers use this spec.
 
     From Kubernetes 1.38 on, API servers can compress by themselves. A spec with `migration` but
     without `gateway` is meant for them.
     """
     migration = spec.pop("migration", None) or {}
     if migration.get("enabled") and spec.get("resources"):
-        raise click.ClickException(
+        raise CommandFailed(
             "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
         )
 

@@ -10,19 +10,17 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 lazy from collections.abc import Sequence
 
-from etcdmaint.cli import console
-from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import open_scan, show_scan_progress
 from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.compression.stored_value import identify
 from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.errors import RevisionCompacted
-from etcdmaint.quantities import format_list
-from etcdmaint.storage.reading import ClusterScan
+from etcdmaint.etcd.command_connection import Reporter
+from etcdmaint.storage.reading import ClusterScan, Reading, scan_progress_text
 from etcdmaint.storage.scan_options import ScanOptions
 lazy from etcdmaint.compression.policy import Policy
 lazy from etcdmaint.errors import KubeError
 lazy from etcdmaint.kube.client import conversion_failure
+lazy from etcdmaint.kube.command_connection import KubeCommandConnection
 lazy from etcdmaint.rollout.plan import group_and_plural
 lazy from etcdmaint.rollout.servers.api_server import ApiServerClient, ListExpired
 lazy from etcdmaint.rollout.verification import (
@@ -40,8 +38,8 @@ if TYPE_CHECKING:
 _ATTEMPTS = 3
 
 
-@dataclass(frozen=True, slots=True)
-class Verification(console.CommandResult):
+@dataclass(frozen=True)
+class Verification:
     """The result of a verification at `revision`.
 
     `asked` are the resources to verify; if it is empty, all are. `resources` has the finding for each, and
@@ -55,29 +53,9 @@ class Verification(console.CommandResult):
     resources: Sequence[DowngradeFinding] = ()
     file: str = ""
 
-    def print_for_people(self, *, wide: bool) -> None:
-        """Print a line for each resource, the faults and the conclusion."""
-        if self.resources:
-            console.print_rows(self.resources, "resource", "stored", "listed", "verified", "faults")
-            console.print_line()
-        for fault in self.faults:
-            console.print_line(f"{fault}.")
-        if self.verified:
-            only = f" of {format_list(self.asked)}" if self.asked else ""
-            in_file = f" in {self.file}" if self.file else ""
-            console.print_line(
-                f"Verified at revision {self.revision}: no frame{only} is left{in_file}."
-            )
-            if self.file:
-                console.print_line(
-                    "Whether an API server still compresses is not known from a file."
-                )
-        else:
-            console.print_line("NOT VERIFIED: do not downgrade.")
-
 
 async def verify_cluster(
-    connection: ConnectionOptions,
+    connection: KubeCommandConnection,
     scope: ScanOptions,
     apiservers: Sequence[str],
     policies: Sequence[Policy],
@@ -104,7 +82,7 @@ async def verify_cluster(
             # The reasons why some API server may still write frames.
             faults = why_servers_may_still_compress(facts, server_count, policies, wanted)
             for warning in await servers[0].warnings(for_all_resources=not asked):
-                console.print_note(f"warning: {warning}")
+                connection.reporter.print_note(f"warning: {warning}")
         if faults:
             return Verification(asked, faults=faults)
         result = await _prove(scope, etcd, servers[0], asked)
@@ -128,11 +106,11 @@ def _resources(scope: ScanOptions) -> list[tuple[str, str]]:
     return [each for each in scope.resources if not isinstance(each, bytes)]
 
 
-async def verify_file(connection: ConnectionOptions, scope: ScanOptions) -> Verification:
+async def verify_file(scope: ScanOptions, file: Reading, reporter: Reporter) -> Verification:
     """Look for frames in a file. No API server is asked: the file may be another cluster's."""
     statistics = StorageStatistics(scope.object_reader)
     progress = ScanProgress(scope.below_prefix.key_ranges)
-    async with open_scan(connection, scope) as file, show_scan_progress(progress):
+    async with reporter.show_progress(scan_progress_text(progress)):
         await file.feed(progress, statistics.add)
         origin = await file.origin()
     asked = [resource_display_name(*each) for each in _resources(scope)]
@@ -174,11 +152,11 @@ async def _prove(
     """
     for attempt in range(_ATTEMPTS):
         if attempt:
-            console.print_note("etcd compacted the revision; starting again")
+            etcd.reporter.print_note("etcd compacted the revision; starting again")
         statistics = StorageStatistics(scope.object_reader)
         progress = ScanProgress(scope.below_prefix.key_ranges)
         try:
-            async with show_scan_progress(progress):
+            async with etcd.show_progress(progress):
                 await etcd.scanner.feed(progress, statistics.add, exact=True)
             revision = progress.revisions[0]
             findings = downgrade_findings(

@@ -13,19 +13,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-import click
-
 from etcdmaint.api.names import Resource
-from etcdmaint.cli import console
-from etcdmaint.cli.compression.plan import ControlPlane
 from etcdmaint.compression.resources import Location, printable_text
-from etcdmaint.errors import KubeError
+from etcdmaint.errors import CommandFailed, KubeError
 from etcdmaint.etcd.cluster import ask_any_voter
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.kube.client import Conflict, NotFound, Unavailable, conversion_failure
 from etcdmaint.objects import decoding
 from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.objects.paths import Document
+from etcdmaint.rollout.by_command.control_plane import ControlPlane
 from etcdmaint.rollout.migration.by_api import (
     is_webhook_failure,
     read_crd,
@@ -61,15 +59,15 @@ class LeftObjects:
         """How many objects are left."""
         return len(self.reasons)
 
-    def print_for_people(self, resource: str) -> None:
+    def report(self, resource: str, reporter: Reporter) -> None:
         """List the objects."""
-        console.print_line(f"These {resource} were not rewritten:")
+        reporter.print_line(f"These {resource} were not rewritten:")
         for key in sorted(self.reasons)[:_MAX_LISTED]:
-            console.print_line(f"- {printable_text(key)}: {self.reasons[key]}")
+            reporter.print_line(f"- {printable_text(key)}: {self.reasons[key]}")
         if self.count > _MAX_LISTED:
-            console.print_line(f"- and {self.count - _MAX_LISTED} more")
+            reporter.print_line(f"- and {self.count - _MAX_LISTED} more")
         if self.would_change:
-            console.print_line(
+            reporter.print_line(
                 "--accept-changes writes objects without these checks. What that removes is lost."
             )
 
@@ -103,7 +101,7 @@ class ObjectWriter:
         self.last_portion = PortionOutcome()
 
     async def write(self, values: Sequence[PendingValue]) -> None:
-        """Write one portion. Raises KubeError, and ClickException if a write has changed an object."""
+        """Write one portion. Raises KubeError, and CommandFailed if a write has changed an object."""
         self._has_noted_retry = False
         self.last_portion = PortionOutcome()
         # The storage version may change during a long migration.
@@ -136,7 +134,7 @@ class ObjectWriter:
             )
         except ChangedByWrite as error:
             # The dry run has missed a change, which is now stored. Stop before more objects are altered.
-            raise click.ClickException(
+            raise CommandFailed(
                 f"the migration has stopped, because it has changed {printable_text(value.key)}: {error}"
             ) from None
         except (WouldChange, KubeError) as error:
@@ -155,8 +153,10 @@ class ObjectWriter:
     def _skip(self, key: bytes, reason: str) -> None:
         """Note an object that was not rewritten. Print the first at once, because the list comes much later."""
         if not self.left.count:
-            console.print_note(f"skipping {printable_text(key)}: {reason}")
-            console.print_note("the migration goes on, and lists the skipped objects at its end")
+            self._plane.reporter.print_note(f"skipping {printable_text(key)}: {reason}")
+            self._plane.reporter.print_note(
+                "the migration goes on, and lists the skipped objects at its end"
+            )
         self.left.reasons[key] = reason
 
     async def _write_once(
@@ -213,4 +213,4 @@ class ObjectWriter:
         """Say that requests are retried, once in each portion."""
         if not self._has_noted_retry:
             self._has_noted_retry = True
-            console.print_note(f"trying again for two minutes: {error}")
+            self._plane.reporter.print_note(f"trying again for two minutes: {error}")

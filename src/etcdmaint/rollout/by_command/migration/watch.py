@@ -7,8 +7,6 @@ polls. The command reports its own part of the work in an annotation, called the
 
 from collections.abc import Callable
 
-import click
-
 from etcdmaint.api.custom_resources.compression import (
     COMPRESSIONS,
     MigrationPhase,
@@ -17,10 +15,10 @@ from etcdmaint.api.custom_resources.compression import (
 )
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.names import MIGRATED_ANNOTATION
-from etcdmaint.cli import console
-from etcdmaint.cli.compression.plan import ControlPlane, render_policy_file
+from etcdmaint.errors import CommandFailed
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.rollout.by_command.control_plane import ControlPlane, render_policy_file
 from etcdmaint.rollout.reconcile.actions import Actor, next_actor
 from etcdmaint.rollout.reconcile.observation import migrate_command_receipt
 
@@ -36,20 +34,20 @@ class MigrationWatch:
     async def wait(self, done: Callable[[MigrationStatus], bool]) -> MigrationStatus:
         """Wait until `done` is true of the migration's status, and return that. Print each new message.
 
-        Raises ClickException if another client changes the spec, or the operator renders another policy file.
+        Raises CommandFailed if another client changes the spec, or the operator renders another policy file.
         """
         last_message = ""
         async for current in self._plane.objects.newest(COMPRESSIONS, self._obj):
             status = StorageCompressionStatus.from_object(current or {})
             if current and generation_of(current) != generation_of(self._obj):
-                raise click.ClickException("another client has changed the policy: run this again")
+                raise CommandFailed("another client has changed the policy: run this again")
             self._obj = current or self._obj
             if current is None:
                 message = "the Kubernetes API does not answer"
             elif status.observed_generation != generation_of(current) or status.migration is None:
                 message = "waiting for the operator; if this lasts, check that its Pods are ready"
             elif status.migration.hash != self.policy.hash:
-                raise click.ClickException(
+                raise CommandFailed(
                     "the operator renders another file for this policy: use the same release of etcdmaint"
                 )
             elif done(status.migration):
@@ -60,7 +58,7 @@ class MigrationWatch:
                 message = status.migration.message
             if message != last_message:
                 last_message = message
-                console.print_note(message)
+                self._plane.reporter.print_note(message)
         raise AssertionError("`newest` has no end")
 
     def who_acts_next(self, status: MigrationStatus) -> Actor:

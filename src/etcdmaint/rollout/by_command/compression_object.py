@@ -12,11 +12,9 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from typing import Final
 
-import click
-
-from etcdmaint.cli import console
-from etcdmaint.cli.options import ObjectName, ParsedType
-from etcdmaint.cli.source.resource_names import resource_named
+from etcdmaint.api.object_name import ObjectName
+from etcdmaint.errors import CommandFailed
+from etcdmaint.etcd.command_connection import Reporter
 lazy from etcdmaint.api.conditions import find_condition
 lazy from etcdmaint.api.custom_resources.compression import (
     COMPRESSIONS,
@@ -31,23 +29,25 @@ lazy from etcdmaint.api.custom_resources.defrag import (
 lazy from etcdmaint.api.names import Resource
 lazy from etcdmaint.api.raw_objects import nested_mapping
 lazy from etcdmaint.api.vocabulary import RunPhase
-lazy from etcdmaint.cli.source.connection import ConnectionOptions
 lazy from etcdmaint.defrag.record import NOT_WAITING_REASONS
+lazy from etcdmaint.etcd.command_connection import CommandConnection
 lazy from etcdmaint.etcd.types import MemberStatus
 lazy from etcdmaint.kube.client import Conflict, Forbidden, Json, KubeApi, NotFound, Unavailable
 lazy from etcdmaint.kube.targets.resolver import ClusterResolver
 lazy from etcdmaint.rollout.gateway_control import controls_gateways
 lazy from etcdmaint.rollout.migration.by_api import defrag_manifest
 
-RESOURCE = ParsedType("resource", resource_named)
 CONNECTION: Final = ObjectName("kube-system", "kube-etcd")
 """The EtcdConnection that `etcdmaint connect` creates."""
+
+REQUEST_TIMEOUT: Final = 60.0
+"""Seconds, as an API server's own limit. Requests wait while a kubelet delays its gateway's restart."""
 
 _POLL_SECONDS: Final = 0.5
 _API_SERVER_START_SECONDS: Final = 30.0
 
 
-class KindMissing(click.ClickException):
+class KindMissing(CommandFailed):
     """The CRD of StorageCompressionConfiguration is not installed."""
 
 
@@ -57,8 +57,9 @@ class CompressionObject:
     Without `connection`, that is the one which `etcdmaint connect` creates.
     """
 
-    def __init__(self, api: KubeApi, connection: ObjectName | None) -> None:
+    def __init__(self, api: KubeApi, connection: ObjectName | None, reporter: Reporter) -> None:
         self._api = api
+        self._reporter = reporter
         self._connection = connection or CONNECTION
         self._cluster_ref = {"kind": "EtcdConnection", "name": self._connection.name}
 
@@ -101,7 +102,7 @@ class CompressionObject:
         return f"no StorageCompressionConfiguration refers to the EtcdConnection {self._connection}"
 
     async def find_unless_elsewhere(self) -> Json | None:
-        """Return what `find` does, but raise ClickException if the user seems to name the wrong connection.
+        """Return what `find` does, but raise CommandFailed if the user seems to name the wrong connection.
 
         That is so if this connection has no object, while the operator applies another one to this Kubernetes
         cluster. The caller would otherwise report that there is no policy, or create a second one.
@@ -111,7 +112,7 @@ class CompressionObject:
         # A user may have rights in one namespace only.
         with suppress(Forbidden):
             if other := await self._find_in_any_namespace(_is_in_effect):
-                raise click.ClickException(f"{self.not_found}, but {describe_other(other)}")
+                raise CommandFailed(f"{self.not_found}, but {describe_other(other)}")
         return None
 
     async def _find_in_any_namespace(self, is_wanted: Callable[[Json], bool]) -> Json | None:
@@ -122,10 +123,10 @@ class CompressionObject:
             return None
 
     async def require(self) -> Json:
-        """Return the object that `find` finds. Raises ClickException if there is none."""
+        """Return the object that `find` finds. Raises CommandFailed if there is none."""
         if found := await self.find_unless_elsewhere():
             return found
-        raise click.ClickException(
+        raise CommandFailed(
             f"{self.not_found}: run `etcdmaint compression enable RESOURCE` first, or name another one by "
             "--connection"
         )
@@ -133,21 +134,21 @@ class CompressionObject:
     async def replace_spec(self, found: Json | None, spec: Json) -> Json:
         """Replace the whole spec except its clusterRef, and return the object. `spec` must have `migration`.
 
-        `found` is the object that the caller has read. Raises ClickException if its spec has changed since, or
+        `found` is the object that the caller has read. Raises CommandFailed if its spec has changed since, or
         if the installed CRD is too old to store spec.migration.
         """
         expected = found["spec"] if found else {"clusterRef": self._cluster_ref}
 
         def change(stored: Json) -> None:
             if stored != expected:
-                raise click.ClickException("another client has changed the policy: run this again")
+                raise CommandFailed("another client has changed the policy: run this again")
             stored.clear()
             stored.update(spec, clusterRef=expected["clusterRef"])
 
         obj = await self._change(change)
         # The API server silently drops a field that the CRD does not have, so check what it has stored.
         if "migration" not in obj["spec"]:
-            raise click.ClickException(
+            raise CommandFailed(
                 "the installed CRD has no spec.migration: upgrade the chart, and run this again"
             )
         return obj
@@ -170,7 +171,7 @@ class CompressionObject:
                 # Usually another client has just written it, and the next iteration changes that version. But
                 # if `find` still sees none, an object for another etcd has taken the name.
                 if current is None and await self.find() is None:
-                    raise click.ClickException(
+                    raise CommandFailed(
                         f"the {COMPRESSIONS.kind} {self._connection} is for another etcd: rename it, or "
                         "set its spec.clusterRef"
                     ) from None
@@ -183,7 +184,7 @@ class CompressionObject:
         run = defrag_manifest({"generateName": "after-compression-"}, self._cluster_ref)
         created = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)
         name = created["metadata"]["name"]
-        console.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")
+        self._reporter.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")
         # Neither normal progress nor a reason that was printed already gets a line.
         skipped_reasons = set(NOT_WAITING_REASONS)
         async for current in self.newest(ETCD_DEFRAGS, created):
@@ -193,7 +194,7 @@ class CompressionObject:
             ready = find_condition(status.conditions, DefragCondition.READY) or {}
             if (reason := ready.get("reason", "")) not in skipped_reasons:
                 skipped_reasons.add(reason)
-                console.print_note(f"the defragmentation waits: {ready.get('message')}")
+                self._reporter.print_note(f"the defragmentation waits: {ready.get('message')}")
         return False, ""  # Not reached, because `newest` has no end.
 
     async def newest(self, kind: Resource, obj: Json) -> AsyncIterator[Json | None]:
@@ -235,7 +236,7 @@ def describe_other(obj: Json) -> str:
     return text
 
 
-async def file_size(connection: ConnectionOptions) -> int:
+async def file_size(connection: CommandConnection) -> int:
     """Return the size of the largest file among the members that answer, in bytes."""
     async with await connection.open() as cluster:
         statuses = (await cluster.statuses()).values()

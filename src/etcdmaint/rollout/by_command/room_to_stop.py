@@ -4,8 +4,7 @@
 servers' own updates would then store the remaining values uncompressed, and raise NOSPACE.
 """
 
-import click
-
+from etcdmaint.errors import CommandFailed
 lazy from etcdmaint.etcd.cluster import ClusterClient
 lazy from etcdmaint.health.room.fit import keeps_headroom
 lazy from etcdmaint.storage.frames.count import FrameCount
@@ -13,7 +12,7 @@ lazy from etcdmaint.storage.room.quota_usage import quota_usage_of_all_members
 
 
 async def require_room(cluster: ClusterClient, quota: int | None, count: FrameCount) -> None:
-    """Raise ClickException unless the counted values fit uncompressed. Raises ClusterNotHealthy too.
+    """Raise CommandFailed unless the counted values fit uncompressed. Raises ClusterNotHealthy too.
 
     `quota` is for members that do not report theirs.
     """
@@ -21,7 +20,7 @@ async def require_room(cluster: ClusterClient, quota: int | None, count: FrameCo
         return
     usage = await quota_usage_of_all_members(cluster, quota)
     if not keeps_headroom(usage, count.file_growth):
-        raise click.ClickException(
+        raise CommandFailed(
             f"a member of etcd would then use {usage.share(count.file_growth):.0%} of its quota, so the "
             "gateways are not stopped. First raise --quota-backend-bytes, or delete objects and run "
             "`etcdmaint compact`"

@@ -5,10 +5,10 @@ After an interruption, the values themselves do not show the next invocation whe
 
 from contextlib import suppress
 
-from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.gateway_policy import policy_key
 from etcdmaint.errors import PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.cluster import ask_any_voter
+lazy from etcdmaint.etcd.command_connection import CommandConnection
 
 
 class UnfinishedMark:
@@ -18,7 +18,7 @@ class UnfinishedMark:
     EtcdError.
     """
 
-    def __init__(self, connection: ConnectionOptions, commands: str) -> None:
+    def __init__(self, connection: CommandConnection, commands: str) -> None:
         folder = policy_key(connection.target.kubernetes_prefix).rpartition(b"/")[0]
         self._key = b"%s/unfinished/%s" % (folder, commands.encode())
         self._connection = connection

@@ -1,0 +1,4 @@
+"""Tells the gateways what to compress, for the `gateway` commands.
+
+`gateway_object.py` changes the StorageCompressionConfiguration, with the edits of `spec.py`.
+"""
