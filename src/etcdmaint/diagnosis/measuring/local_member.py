@@ -7,18 +7,19 @@ from the host profile: what an installer such as kubeadm or k3s has configured o
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import replace
 from pathlib import Path
+from typing import Protocol
 
-from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.snapshot_file import facts_of_member
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.reachability import UnreachableReason, why_unreachable
+from etcdmaint.etcd.target import Target
 from etcdmaint.host.clusters import HostCluster
-from etcdmaint.host.member_file import DATABASE, host_profile_of, quota_in_data_directory
+from etcdmaint.host.known_places import HostProfile
+from etcdmaint.host.member_file import DATABASE
 from etcdmaint.host.profiles import INSTALLERS
 from etcdmaint.host.root import exists
 from etcdmaint.storage.scan_options import ScanOptions
@@ -28,7 +29,19 @@ _POLL_SECONDS = 1.0
 _GONE = (UnreachableReason.REFUSED, UnreachableReason.CLOSED)
 
 
-def host_cluster(connection: ConnectionOptions) -> HostCluster | None:
+class EtcdAndHost(Protocol):
+    """The etcd that the user has named, and this host's profile."""
+
+    @property
+    def target(self) -> Target:
+        """Where that etcd is."""
+
+    @property
+    def host_profile(self) -> HostProfile | None:
+        """What an installer has configured on this host."""
+
+
+def host_cluster(connection: EtcdAndHost) -> HostCluster | None:
     """Return what the host's files say of the etcd that is meant. None without a host profile."""
     profile = connection.host_profile
     seeds = connection.target.seeds
@@ -37,7 +50,7 @@ def host_cluster(connection: ConnectionOptions) -> HostCluster | None:
     return profile.cluster_at(seeds) if seeds else profile.cluster
 
 
-def local_member_database(connection: ConnectionOptions) -> Path | None:
+def local_member_database(connection: EtcdAndHost) -> Path | None:
     """Return the file of this host's member; None if it has none, or --endpoints lead elsewhere."""
     cluster = host_cluster(connection)
     if cluster is None or cluster.data_dir is None:
@@ -76,7 +89,7 @@ async def noting_exits(cluster: ClusterClient, exited: set[int]) -> AsyncIterato
         await asyncio.wait([polling])
 
 
-def exits_when_full(connection: ConnectionOptions) -> bool:
+def exits_when_full(connection: EtcdAndHost) -> bool:
     """Return whether this host's etcd exits together with the controllers, which a full etcd makes exit."""
     return (
         connection.host_profile is not None
@@ -84,9 +97,7 @@ def exits_when_full(connection: ConnectionOptions) -> bool:
     )
 
 
-def does_not_stay_up(
-    connection: ConnectionOptions, facts: DiagnosisFacts, *, has_exited: bool
-) -> bool:
+def does_not_stay_up(connection: EtcdAndHost, facts: DiagnosisFacts, *, has_exited: bool) -> bool:
     """Return whether the members are down so much that this host's file may show more than they did.
 
     `has_exited` says that one of them has exited during the diagnosis. In `facts`, `members_with_sizes` are the
@@ -118,21 +129,3 @@ async def examine_member(
         quota,
         by_namespace=by_namespace,
     )
-
-
-def with_host_of_file(connection: ConnectionOptions, database: Path) -> ConnectionOptions:
-    """Return `connection` with the host profile and the quota that belong to the database of --file.
-
-    A profile or a quota that the user has given stays.
-    """
-    if connection.host_profile is None and (host_profile := host_profile_of(database)):
-        connection = replace(
-            connection, host_profile=host_profile, flags=f"--profile={host_profile.profile}"
-        )
-    cluster = host_cluster(connection)
-    quota = (
-        connection.target.quota_bytes
-        or quota_in_data_directory(database)
-        or (cluster and cluster.quota)
-    )
-    return replace(connection, target=replace(connection.target, quota_bytes=quota or None))

@@ -5,9 +5,9 @@ import math
 
 import pytest
 
-from etcdmaint.cli.storage.saved_scan import read_earlier
 from etcdmaint.errors import InvalidInput
 from etcdmaint.storage.groups import Group, GroupBy
+from etcdmaint.storage.saved_scan import read_earlier
 
 
 def read(tmp_path, **changes):
