@@ -11,8 +11,8 @@ from collections.abc import Callable
 
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.frame_size import api_server_frame_size
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.savings.estimator import Estimator
 from etcdmaint.storage.statistics import StorageStatistics

@@ -29,7 +29,7 @@ REWRITE_SCAN = """
 import asyncio, sys, click
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
 from etcdmaint.cli.source.with_connection import with_connection
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal, RewritePass
 from etcdmaint.storage.scan import ScanProgress

@@ -17,12 +17,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import DeleteOp, PutOp, prefix_end
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.deletion.pending import PendingDeletion
 from etcdmaint.purge.deletion.portions import PortionedPurge
 from etcdmaint.purge.selection import tombstone_bytes

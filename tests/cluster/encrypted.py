@@ -10,11 +10,11 @@ from typing import Any
 
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, prefix_end
+from etcdmaint.keyspace import Keyspace, Location
 from tests.controlplane.apiserver import ControlPlane
 from tests.kms_plugin import KmsPlugin
 

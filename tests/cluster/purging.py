@@ -13,8 +13,8 @@ from itertools import count
 import pytest
 
 from etcdmaint.api.names import Resource
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import prefix_end
+from etcdmaint.keyspace import Keyspace
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import GatewayError

@@ -14,12 +14,12 @@ from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.transformer import Transformers
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.transport.access import Access
 from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.keyspace import Keyspace, Location
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gateway import text
 from tests.controlplane.kubeapi import ApiError

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.compression.resources import INTERNAL_RESOURCES
+from etcdmaint.keyspace import INTERNAL_RESOURCES
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.rollout.servers.api_server import ApiServerClient, ListExpired
 from tests.controlplane import build

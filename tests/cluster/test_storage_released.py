@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import FRAMED_CONTENTS, examine
 from etcdmaint.etcd.types import prefix_end
+from etcdmaint.keyspace import Keyspace
 from tests.bench.bench_compression_objects import Objects
 from tests.cluster.draft_policy import DRAFT
 from tests.cluster.encrypted import RESOURCES, Encrypted, configuration

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import DeleteOp, PutOp
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
 

@@ -5,9 +5,9 @@ import contextlib
 import pytest
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.health.room import fit as room
 from etcdmaint.health.room.wal import wal_size
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler

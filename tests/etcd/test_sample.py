@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.resource_samples import sample

@@ -18,11 +18,11 @@ from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.metrics import MetricFamily
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.transformer import Transformers
 from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, prefix_end
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.rollout.verification import downgrade_findings
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import StorageStatistics

@@ -10,13 +10,13 @@ from collections.abc import Callable
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression import frame, protobuf
 from etcdmaint.compression.policy import Policy, parse_with_problems
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, identify
 from etcdmaint.errors import InvalidInput
 from etcdmaint.gateway.answers import VALUE_FIELDS_BY_METHOD, decompressed_pieces
 from etcdmaint.gateway.compressor import ValueTransformer
 from etcdmaint.gateway.messages import CallFailed
 from etcdmaint.gateway.relay import Relay
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.objects import decoding, json_form
 from tests.unit.compression.encryption.fuzzing import fuzz_one
 from tests.unit.gateway.fakes import Recorder, Transport

@@ -10,7 +10,7 @@ from etcdmaint.cli.storage.stored_object import ValueDecoder
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.objects import decoding, json_form
 from tests.controlplane.gomodules import module_folder
 from tests.unit.cli.decoding import CONFIG

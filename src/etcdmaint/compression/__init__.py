@@ -4,8 +4,8 @@ A *frame* is the KEP's stored form of a value: a header, then the compressed or 
 the serialized object. A value without a frame is *bare*.
 
 Begin with `frame`, the byte format. `policy` loads the configuration that says which values become frames.
-`transformer` applies a policy to each write and read, in front of encryption. `resources` parses etcd keys, and
-`stored_value` classifies etcd values. Importing any of these loads neither grpc nor kopf nor pydantic.
+`transformer` applies a policy to each write and read, in front of encryption. `stored_value` classifies etcd
+values. Importing any of these loads neither grpc nor kopf nor pydantic.
 
 The names of docs/reference/compression-api.md can be imported from here. A module loads at its first use.
 """
@@ -61,7 +61,7 @@ _MODULES = {
     "etcdmaint.compression.frame": ("decode", "describe", "encode", "is_framed"),
     "etcdmaint.compression.metrics": ("LABELS", "Metrics"),
     "etcdmaint.compression.policy": ("Policy", "Stage", "convert"),
-    "etcdmaint.compression.resources": ("Keyspace",),
+    "etcdmaint.keyspace": ("Keyspace",),
     "etcdmaint.compression.rule": ("CompressionAlgorithm", "CompressionRule"),
     "etcdmaint.compression.stored_value": ("identify",),
     "etcdmaint.compression.transformer": ("Delegate", "Identity", "Transformer", "Transformers"),
@@ -100,7 +100,6 @@ if TYPE_CHECKING:
     from etcdmaint.compression.frame import decode, describe, encode, is_framed
     from etcdmaint.compression.metrics import LABELS, Metrics
     from etcdmaint.compression.policy import Policy, Stage, convert
-    from etcdmaint.compression.resources import Keyspace
     from etcdmaint.compression.rule import CompressionAlgorithm, CompressionRule
     from etcdmaint.compression.stored_value import identify
     from etcdmaint.compression.transformer import Delegate, Identity, Transformer, Transformers
@@ -118,6 +117,7 @@ if TYPE_CHECKING:
         PlaintextTooLarge,
         UnsupportedAlgorithm,
     )
+    from etcdmaint.keyspace import Keyspace
 else:
     # Hidden from type checkers, which would accept any mistyped name if they saw a `__getattr__`.
     def __getattr__(name: str) -> object:

@@ -8,11 +8,11 @@ import asyncio
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.errors import InvalidInput, RevisionCompacted
 from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
+from etcdmaint.keyspace import Location, resource_display_name
 from etcdmaint.quantities import format_list
 from etcdmaint.storage.export.collector import Export
 from etcdmaint.storage.export.manifest_maker import Plaintext

@@ -4,9 +4,9 @@ import json
 from pathlib import Path
 from typing import Any
 
-from etcdmaint.compression.resources import key_stem
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import NOT_TEXT, read_whole
+from etcdmaint.keyspace import key_stem
 from etcdmaint.storage.bounded_counts import ValueCount
 from etcdmaint.storage.groups import Group, GroupBy
 

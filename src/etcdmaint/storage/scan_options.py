@@ -13,7 +13,7 @@ lazy from etcdmaint.storage.scan import (
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain
-    from etcdmaint.compression.resources import Keyspace
+    from etcdmaint.keyspace import Keyspace
 
 
 @dataclass(frozen=True, slots=True)

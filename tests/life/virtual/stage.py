@@ -22,13 +22,13 @@ from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.cli.connect.objects import NAME, NAMESPACE
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.election import COMPACT_REV_KEY
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.scheduling.schedule import jitter
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.process import kopf_loop
 from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.rollout.migration.by_api import defrag_manifest
 from etcdmaint.rollout.plan import PendingValue

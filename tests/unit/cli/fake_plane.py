@@ -19,8 +19,8 @@ from etcdmaint.api.names import Resource
 from etcdmaint.cli.compression import gateway_flags
 from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.kube.client import Conflict, NotFound
 from etcdmaint.rollout.servers import api_server
 from etcdmaint.storage.scan import Scanner

@@ -16,7 +16,7 @@ from etcdmaint.compression import (
     Transformers,
     frame,
 )
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 
 KEY = b"/registry/secrets/default/web"
 SECRET = b"k8s\0" + b"a password " * 500

@@ -1,7 +1,6 @@
 """What `diagnose` makes of a store that grows at a given pace."""
 
 from etcdmaint.compaction.manual import History
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.time_left import time_left
 from etcdmaint.diagnosis.model.growth_rates import estimate_growth_rates
 from etcdmaint.diagnosis.model.pace import GrowthSigns
@@ -9,6 +8,7 @@ from etcdmaint.diagnosis.model.turnover import TurnoverActivity
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import EVENTS, MIB, diagnosed, member
 from tests.unit.members import figures

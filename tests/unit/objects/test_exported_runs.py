@@ -5,8 +5,8 @@ import json
 import pytest
 
 from etcdmaint.cli.storage.export_output import report_gaps, report_written
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.objects.restoring import Omission
 from etcdmaint.storage.export.collector import Export
 from etcdmaint.storage.export.selection import ExportSelection

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from etcdmaint.compression.resources import BUILT_IN_RESOURCES, Location
+from etcdmaint.keyspace import BUILT_IN_RESOURCES, Location
 from etcdmaint.objects.manifest import to_manifest
 from etcdmaint.objects.restoring import apply_order, reasons_to_omit
 

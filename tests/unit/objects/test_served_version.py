@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import SchemaUnknown
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.objects import schema, served_version
 from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.objects.served_version import served_api_version

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.outline import deletion_metadata_of
 
 AT = "2027-01-01T00:00:00Z"

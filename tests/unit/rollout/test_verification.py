@@ -2,11 +2,11 @@
 
 import pytest
 
+from etcdmaint import keyspace as module
 from etcdmaint.api.vocabulary import CompressionStage as Stage
-from etcdmaint.compression import resources as module
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.rollout.verification import (
     ApiServerFacts,
     DowngradeFinding,

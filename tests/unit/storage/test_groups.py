@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.storage.bounded_counts import BoundedCounts
 from etcdmaint.storage.groups import Attribution, GroupBy, Grouper, attribution_of, metadata_of
 from etcdmaint.storage.object_reader import ObjectReader

@@ -2,9 +2,9 @@
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.bounded_counts import ValueCount
 from etcdmaint.storage.groups import Group, GroupBy, Grouper
 from etcdmaint.storage.history import (

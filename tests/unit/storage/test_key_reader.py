@@ -9,9 +9,9 @@ import pytest
 from etcdmaint.cli.commands import storage_get
 from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.cli.storage.stored_object import ValueDecoder
-from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput, NoLeader, RevisionCompacted
 from etcdmaint.etcd.types import Header, Member, RangeResult
+from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.storage.export.collector import Export
 from etcdmaint.storage.export.selection import ExportSelection
 from etcdmaint.storage.export_reading import ExportReader

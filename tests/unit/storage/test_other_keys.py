@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint.cli.storage.stored_object import ValueDecoder
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.statistics import StorageStatistics
 from tests.unit.compression import objects

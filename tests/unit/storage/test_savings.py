@@ -14,11 +14,11 @@ from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
 from etcdmaint.compression.frame_size import gateway_frame_size
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.transformer import Identity, Transformer
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.health.room.pages import PagePacker
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.rollout.rewrite.batch_plan import BatchForecast
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.savings.estimator import MIN_SIZES, Estimator, ResourceEstimate

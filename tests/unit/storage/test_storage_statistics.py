@@ -8,12 +8,11 @@ from pathlib import Path
 import pytest
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
-from etcdmaint.compression import resources
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.policy import Policy
-from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.compression.stored_value import ValueContent
 from etcdmaint.etcd.types import Chunk, KeyValue
+from etcdmaint.keyspace import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.storage import statistics as module
 from etcdmaint.storage.bounded_counts import ValueCount
 from etcdmaint.storage.object_reader import ObjectReader
@@ -138,7 +137,7 @@ def test_the_largest_and_the_most_written_are_kept_and_no_more() -> None:
 
 
 def test_hostile_keys_and_values_do_not_grow_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resources, "_MAX_ROWS", 50)
+    monkeypatch.setattr("etcdmaint.keyspace._MAX_ROWS", 50)
     monkeypatch.setattr(module, "_MOST_FORMS", 50)
     entries = [
         entry(b"/registry/a.b/%d/x" % number, b"k8s:enc:aesgcm:v1:%d:x" % number)

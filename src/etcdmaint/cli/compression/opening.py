@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 from etcdmaint.cli import console
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.api_server_manifest import ApiServerManifest
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.scan_options import ScanOptions
 lazy from etcdmaint.cli.compression.options import CompressionOptions
 

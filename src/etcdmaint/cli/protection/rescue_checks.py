@@ -10,7 +10,6 @@ from functools import partial
 
 from etcdmaint.cli.compaction.disk_check import DiskCheck
 from etcdmaint.cli.progress import show_activity
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import RunOutcome, RunOver
 from etcdmaint.diagnosis.analysis.quotas import DbSizesAndQuotas
@@ -26,6 +25,7 @@ from etcdmaint.health.room.defrag_memory import (
     note_on_unknown_memory,
 )
 from etcdmaint.health.room.members import read_members
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.protection.rescue.memory import why_memory_may_run_out
 from etcdmaint.quantities import format_size
 

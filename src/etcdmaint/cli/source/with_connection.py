@@ -41,9 +41,9 @@ from etcdmaint.cli.source.given_options import GivenOptions, SourcePolicy, curre
 from etcdmaint.cli.source.resolution import resolve_source
 from etcdmaint.cli.source_flag_advice import remember_source_flags
 lazy from etcdmaint.cli.source.storage_prefix import keyspace_of_source
-lazy from etcdmaint.compression.resources import Keyspace
 lazy from etcdmaint.etcd.local.disk import LocalDisks
 lazy from etcdmaint.etcd.local.host import LocalHosts
+lazy from etcdmaint.keyspace import Keyspace
 
 if TYPE_CHECKING:
     pass

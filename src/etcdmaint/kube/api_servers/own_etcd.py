@@ -1,8 +1,8 @@
 """Stops a command whose etcd is not proven to be that of its Kubernetes API, and says which flags to give."""
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import CommandFailed
 from etcdmaint.health.identity import ANOTHER_UID
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 from etcdmaint.kube.client import KubeApi
 lazy from etcdmaint.etcd.cluster import ClusterClient

@@ -10,11 +10,11 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 lazy from collections.abc import Sequence
 
-from etcdmaint.compression.resources import Location, resource_display_name
 from etcdmaint.compression.stored_value import identify
 from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.command_connection import Reporter
+from etcdmaint.keyspace import Location, resource_display_name
 from etcdmaint.storage.reading import ClusterScan, Reading, scan_progress_text
 from etcdmaint.storage.scan_options import ScanOptions
 lazy from etcdmaint.compression.policy import Policy

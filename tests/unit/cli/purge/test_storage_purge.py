@@ -10,8 +10,8 @@ import pytest
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.purge.result import PurgeReport
-from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput, KubeError
+from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Rejected, Unavailable
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.objects.labels import parse_selector

@@ -7,8 +7,8 @@ import pytest
 
 from etcdmaint.cli.diagnosis.html_report import check_destination
 from etcdmaint.cli.storage.export_output import check_folder, print_manifests, write_folder
-from etcdmaint.compression.resources import Location
 from etcdmaint.errors import InvalidInput
+from etcdmaint.keyspace import Location
 
 LOCATIONS = [Location("", "secrets", "shop", name) for name in ("a", "../b")]
 EXPORT = SimpleNamespace(locations=LOCATIONS, manifest=lambda _: {})

@@ -7,13 +7,13 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.record import RunOutcome
 from etcdmaint.defrag.runner import Runner
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.host import HostCapacity
 from etcdmaint.health.room.batches import Batches, LiveBatches
 from etcdmaint.health.room.defrag_memory import MemberMemory
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.room.copy_batches import count_batches, sample_batches
 from etcdmaint.storage.sampling.live_sample import sample_live
 from tests.unit.defrag.pretended import MIB, Process, World, timeless

@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.missed_writes import (
     MeasuredWrites,
     what_was_missed,
@@ -16,6 +15,7 @@ from etcdmaint.diagnosis.model.growth import MemberGrowth
 from etcdmaint.diagnosis.model.pace import GrowthRates, RetentionEstimate
 from etcdmaint.diagnosis.model.turnover import TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import MIB, etcd
 from tests.unit.diagnosis.paces import Stopwatch

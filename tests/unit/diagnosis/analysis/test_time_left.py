@@ -5,11 +5,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from etcdmaint.api.custom_resources.connection import ForecastStatus
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.time_left import BASIS_OPERATOR_FORECAST, time_left
 from etcdmaint.diagnosis.model.growth_rates import estimate_growth_rates
 from etcdmaint.diagnosis.model.pace import GrowthSigns
 from etcdmaint.diagnosis.summary import ClusterSummary
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import WriteActivity
 from tests.unit.diagnosis.diagnosing import member

@@ -10,9 +10,9 @@ from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
 from etcdmaint.diagnosis.measuring.counts import with_live
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.space.by_owner import SpaceByOwner
 from tests.unit.compression import objects

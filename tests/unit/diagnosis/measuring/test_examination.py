@@ -6,13 +6,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring import counts
 from etcdmaint.diagnosis.measuring.running import write_watch
 from etcdmaint.diagnosis.measuring.running.write_watch import WriteWatcher
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.survey import Scrape, Survey
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes.activity import WriteActivity
 from tests.unit.defrag.pretended import now, timeless

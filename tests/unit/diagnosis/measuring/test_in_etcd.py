@@ -5,9 +5,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.measuring.in_etcd import with_deletion_in_etcd
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import FULL

@@ -7,12 +7,12 @@ import pytest
 
 from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.diagnosis.measuring.reported import GROWS, TOO_LARGE, with_reported
 from etcdmaint.health.checks.checklist import run_checks
 from etcdmaint.health.checks.latency import slowest_disk
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.usage import file_bytes

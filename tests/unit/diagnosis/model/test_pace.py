@@ -5,7 +5,6 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
 from etcdmaint.diagnosis.findings.connection_failure import connection_failure_finding
 from etcdmaint.diagnosis.measuring.running.compaction_check import judge_by_old_bytes
@@ -18,6 +17,7 @@ from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.check_result import CheckName
 from etcdmaint.health.checks.compaction import judge_history
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, commands, diagnosed, down, member
 from tests.unit.diagnosis.paces import DAY, Stopwatch, seen

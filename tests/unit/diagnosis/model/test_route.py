@@ -12,13 +12,13 @@ from etcdmaint.cli.diagnosis.advised_flags import with_advised_flags
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup
 from etcdmaint.diagnosis.findings.no_etcd import no_etcd_finding
 from etcdmaint.diagnosis.measuring.reported import with_reported
 from etcdmaint.diagnosis.model.pace import GrowthRates
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.identity import ClusterIdentity
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.protection.brakes.flood import Flood, FloodOrigin
 from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, member
 from tests.unit.diagnosis.drawn import USUAL, WAYS

@@ -11,7 +11,6 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.history_tally import most_history_groups_of
 from etcdmaint.diagnosis.facts import DiagnosisFacts, StepPurpose
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
@@ -24,6 +23,7 @@ from etcdmaint.diagnosis.remedies.stop_writer import stop_writer_step
 from etcdmaint.etcd.link import RequestPipeline
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.checks.compaction import judge_history
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.groups import GroupBy, Grouper
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.sampling import soak

@@ -13,7 +13,6 @@ from etcdmaint.cli import console
 from etcdmaint.cli.diagnosis.html_report import render
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.history_tally import most_history_groups_of
 from etcdmaint.diagnosis.analysis.step_groups import without_steps
 from etcdmaint.diagnosis.facts import (
@@ -44,6 +43,7 @@ from etcdmaint.health.consistency import Difference
 from etcdmaint.health.identity import ClusterIdentity
 from etcdmaint.health.versions import find_hazards
 from etcdmaint.host.installers import INSTALLER_BY_PROFILE
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.candidates.disposal import DisposableShare
 from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.purge.candidates.submitters import Submitter

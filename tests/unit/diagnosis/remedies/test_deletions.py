@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
-from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup, StepPurpose
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.purge.candidates.disposal_by_references import disposable_share_by_references
 from etcdmaint.purge.candidates.kin import SampledObject, Subgroup
 from etcdmaint.purge.outline import deletion_metadata_of

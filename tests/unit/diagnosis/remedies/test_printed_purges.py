@@ -11,10 +11,10 @@ import pytest
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts, StepPurpose
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
 from etcdmaint.diagnosis.remedies.purge_steps import deletion_steps
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.sampling import soak
 from tests.unit.cli import fake_plane

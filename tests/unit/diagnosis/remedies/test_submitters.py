@@ -12,7 +12,6 @@ import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.analysis.history_tally import most_history_groups_of
 from etcdmaint.diagnosis.facts import DiagnosisFacts, ObjectGroup, StepPurpose
 from etcdmaint.diagnosis.measuring import counts as evidence
@@ -21,6 +20,7 @@ from etcdmaint.diagnosis.model.pace import GrowthRates, RetentionEstimate
 from etcdmaint.diagnosis.model.turnover import TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.identity import ClusterIdentity
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.candidates.kin import Subgroup
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.cli.conftest import _expected_prefix as _expected_prefix

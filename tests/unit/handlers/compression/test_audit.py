@@ -16,11 +16,11 @@ from etcdmaint.api.custom_resources.compression import (
 )
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.frame import encode
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.compression.audit import run_audit, summarize_audit
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.rollout.reconcile.audit_conditions import audited_condition, damaged_condition
 from etcdmaint.storage.frames.count import FrameCount
 from etcdmaint.storage.object_reader import ObjectReader

@@ -16,11 +16,11 @@ from functools import cache
 from types import SimpleNamespace
 
 from etcdmaint.api.custom_resources.brake import BRAKE_POLICY_NAME, Brake
-from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import Header, KeyValue, MemberStatus, RangeResult
 from etcdmaint.handlers.protection.floods import ConnectionFloods
 from etcdmaint.health.room.pages import PagePacker
+from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Unavailable
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.protection.early_compaction.growth import GrowthTracker

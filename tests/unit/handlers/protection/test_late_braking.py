@@ -4,10 +4,10 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.protection import late_braking
+from etcdmaint.keyspace import Keyspace
 
 FULL = {1: MemberSizes(100, 100, 100)}
 JOBS = [KeyValue(b"/registry/jobs/ci/a-%d" % n, bytes(900), 1, n, n, 0) for n in range(2, 50)]

@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import Any, cast
 
 from etcdmaint.api.names import Resource
-from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes, check_routes
 from etcdmaint.kube.api_servers.known_servers import known_servers
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound, Unavailable, format_micro_time

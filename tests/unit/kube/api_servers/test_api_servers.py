@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.kube.api_servers import gateway_routes as api_servers
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.kube.api_servers.known_servers import ApiServerPod, KnownApiServers, server_pods

@@ -8,9 +8,9 @@ import pytest
 
 from etcdmaint.api.custom_resources.brake import BrakeScope
 from etcdmaint.api.custom_resources.protection import BrakeRecord, BrakeState
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.protection.brakes import braking
 from etcdmaint.protection.brakes.creators import _requests_in
 from etcdmaint.protection.brakes.flood import (

@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 import pytest
 
 from etcdmaint.api.custom_resources.brake import BrakeScope
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.protection.brakes.flood_watch import (
     FloodWatch,
     fullest_member_sizes,

@@ -7,11 +7,11 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.locking.tickets import Tickets
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue import live_data

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.candidates.picks import ValueSample
 from etcdmaint.purge.candidates.undeletable import Undeletable, orphaned_keys
 from etcdmaint.storage.object_reader import ObjectReader

@@ -2,7 +2,7 @@
 
 import json
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.outline import deletion_metadata_of
 from etcdmaint.purge.safety import disposable
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.safety.admission import DeletionHooks, deletion_hooks
 from etcdmaint.storage.object_reader import ObjectReader
 from tests.unit.storage.fake_etcd import FakeEtcd

@@ -1,6 +1,6 @@
 """Which resources may be deleted in etcd."""
 
-from etcdmaint.compression.resources import BUILT_IN_RESOURCES
+from etcdmaint.keyspace import BUILT_IN_RESOURCES
 from etcdmaint.purge.safety.deletable import skipped_in_etcd
 
 

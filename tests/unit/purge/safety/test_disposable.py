@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint.compression.resources import Location
+from etcdmaint.keyspace import Location
 from etcdmaint.purge.candidates.disposal_by_references import (
     certificates_of,
     disposable_share_by_references,

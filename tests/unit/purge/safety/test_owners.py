@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.types import KeyValue, RangeResult
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.purge.definitions import CustomResources
 from etcdmaint.purge.safety.disposable import ObjectionReason
 from etcdmaint.purge.safety.relatives import OwnersAndDependents

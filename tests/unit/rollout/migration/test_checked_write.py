@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdmaint.api.names import Resource
-from etcdmaint.compression.resources import Location
+from etcdmaint.keyspace import Location
 from etcdmaint.kube.client import Conflict
 from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.rollout.migration.checked_write import ChangedByWrite, CheckedWrite, WouldChange

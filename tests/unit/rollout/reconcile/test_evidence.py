@@ -11,7 +11,7 @@ from etcdmaint.api.custom_resources.compression import (
     MigrationStatus,
     StorageCompressionStatus,
 )
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.kube.api_servers.gateway_routes import GatewayRoutes
 from etcdmaint.rollout.migration.room import FITS
 from etcdmaint.rollout.plan import MigrationPlan

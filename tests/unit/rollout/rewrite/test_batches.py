@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room.fit import QuotaUsage
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.rewrite import batches as _batches
 from etcdmaint.rollout.rewrite.batch_plan import forecast_batches, is_worth_defragmenting

@@ -4,10 +4,10 @@ import random
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring import inventory
 from etcdmaint.diagnosis.measuring.contents import ContentsReader
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.live_sample import sample_live
 from tests.unit.defrag.pretended import timeless

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.measuring.running.member_choice import pipeline_to
 from etcdmaint.errors import ConnectionLost, RPCTimeout
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.link import RequestPipeline
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.sampling.live_sample import sample_live
 from tests.unit.defrag.pretended import now, timeless
 from tests.unit.storage.stores import Ranges, platform_store

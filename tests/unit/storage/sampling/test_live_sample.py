@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.sampling.live_sample import sample_live

@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdmaint.compression.resources import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import OTHERS_ROW_NAME, Keyspace
 from etcdmaint.storage.groups import Group
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes import activity as module

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
 from etcdmaint.storage.writes import activity as module
 from etcdmaint.storage.writes.activity import WriteActivity, follow

@@ -14,11 +14,11 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from etcdmaint.api.names import Resource
-from etcdmaint.compression.resources import Location, printable_text
 from etcdmaint.errors import CommandFailed, KubeError
 from etcdmaint.etcd.cluster import ask_any_voter
 from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.keyspace import Location, printable_text
 from etcdmaint.kube.client import Conflict, NotFound, Unavailable, conversion_failure
 from etcdmaint.objects import decoding
 from etcdmaint.objects.definition import CrdVersions

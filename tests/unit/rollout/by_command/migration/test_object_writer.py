@@ -7,8 +7,8 @@ import pytest
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.reporter import TERMINAL
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import CommandFailed
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.kube.resources import PODS
 from etcdmaint.objects.definition import CrdVersions

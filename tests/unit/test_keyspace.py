@@ -7,10 +7,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.compression.resources import Keyspace, Location, printable_text
 from etcdmaint.errors import InvalidInput
-
-from .vectors import for_each
+from etcdmaint.keyspace import Keyspace, Location, printable_text
+from tests.unit.compression.vectors import for_each
 
 KEYS = Keyspace()
 
