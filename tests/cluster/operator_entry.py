@@ -9,8 +9,7 @@ from typing import Any
 from etcdmaint.defrag.run import Timing
 from etcdmaint.diagnosis.measuring import latest_writer
 from etcdmaint.event_loop import run_in_new_loop
-from etcdmaint.handlers.clusters.cluster import ClusterController
-from etcdmaint.handlers.compression.controller import CompressionIntervals
+from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.operator import OperatorOptions, run_operator
 from tests.cluster import lag
@@ -19,12 +18,12 @@ from tests.cluster import lag
 def _fail_once_there(file: Path) -> None:
     """Let a part of the operator end with an exception as soon as the file exists."""
 
-    async def run(_: ClusterController) -> None:
+    async def run(_: CompressionController) -> None:
         while not file.exists():  # noqa: ASYNC110, ASYNC240  # a file has no signal
             await asyncio.sleep(0.2)
         raise RuntimeError("the test's fault")
 
-    ClusterController.run = run  # a fault from outside
+    CompressionController.run = run  # a fault from outside
 
 
 def main() -> int:

@@ -54,8 +54,10 @@ class Stage(VirtualStage):
 
     def protection(self):
         """Return the condition behind the metric. A full etcd can store no status."""
-        controllers = self.replicas[0].operator._protections
-        return next((it.reportable_condition for each in controllers for it in each), None)
+        controllers = self.replicas[0].operator._etcds.controllers
+        return next(
+            (it.protection.reportable_condition for each in controllers for it in each), None
+        )
 
     def is_protected(self):
         return bool(self.replicas[0].operator and self.protection() and self.protection().status)

@@ -15,9 +15,10 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import MemberStatus, RangeResult
-from etcdmaint.handlers.clusters.cluster import ClusterController
-from etcdmaint.handlers.clusters.connection import ConnectionController
+from etcdmaint.handlers.clusters.controller import EtcdController
+from etcdmaint.handlers.clusters.measuring import MeasuringDependencies
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.protection.protectors import ProtectionTask
 from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
@@ -113,6 +114,9 @@ class Policies:
         self.measured: list[Measurement] = []
         self.compacted: list[bool] = []
 
+    def follow_clusters(self, controller: EtcdController) -> None:
+        pass
+
     def needs_measurements(self, cluster: ObjectRef) -> bool:
         return self.all_watched
 
@@ -135,6 +139,7 @@ class World:
         )
         self.lead_to: EtcdmaintError | None = None
         self.cluster_id = 0xC0FFEE
+        self.control_plane_namespaces = ()
         self.quota = 0
         self.metrics_answer = True
         self.tells_history = False
@@ -161,9 +166,22 @@ class World:
         )
         self.compactors = Compactors(self.clock, lambda *_: None)
         self.policies = Policies()
-        shared = (deps, self.compactors, self.policies, ConnectionIntervals())
-        self.connections = ConnectionController(*shared)
-        self.clusters = ClusterController(*shared)
+        self.measuring = MeasuringDependencies(self.policies, lambda *_: False)
+        shared = (deps, self.compactors, ConnectionIntervals())
+        self.connections = EtcdController(ETCD_CONNECTIONS, *shared)
+        self.clusters = EtcdController(ETCD_CLUSTERS, *shared)
+
+    @property
+    def protection(self) -> ProtectionTask:
+        """The protection of the only EtcdConnection."""
+        (etcd,) = self.connections
+        return etcd.protection
+
+    @property
+    def measured(self) -> Any:
+        """The task that measures the only etcd."""
+        (etcd,) = *self.connections, *self.clusters
+        return etcd.measuring
 
     async def find(self, namespace: str, ref: Any) -> Target:
         """Stands for `Clusters`."""
@@ -216,6 +234,7 @@ async def working(api: FakeApi | None = None, world: World | None = None) -> Asy
     async with asyncio.TaskGroup() as group:
         work = (world.compactors, world.connections, world.clusters)
         tasks = [group.create_task(each.run()) for each in work]
+        tasks += [group.create_task(each.lead(world.measuring)) for each in work[1:]]
         await settle()
         yield world
         for task in tasks:

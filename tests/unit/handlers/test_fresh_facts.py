@@ -8,6 +8,7 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
 from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
+from etcdmaint.handlers.clusters.etcds import Etcds
 from tests.unit.handlers.etcds import working
 from tests.unit.handlers.policies import CLUSTER, World, full
 
@@ -42,7 +43,7 @@ async def test_the_next_regular_measurement_has_the_new_quota(change):
         connection.quota = 4096 * MIB
         asked = connection.metrics_asked
         if change == "run":
-            world.connections.on_run_ended(CLUSTER.key)
+            Etcds([world.connections]).on_run_ended(CLUSTER.key)
         else:
             connection.changed |= change
         count = len(world.policies.measured)
@@ -93,7 +94,7 @@ NEARLY_FULL = {"schedule": None, "when": {"quotaUsageAbove": "80%"}, "rule": {"a
 async def test_sizes_from_before_a_persons_run_trigger_no_other(defragmented, at_once):
     world = World()
     ended = []
-    world.policies.run_end_listeners.append(ended.append)
+    world.policies._on_run_ended = ended.append
     spec = {"clusterRef": world.put(**NEARLY_FULL)["spec"]["clusterRef"]}
     run = world.api.put(ETCD_DEFRAGS, {"metadata": {"name": "by-hand"}, "spec": spec})
     async with world.running():

@@ -13,7 +13,7 @@ from etcdmaint.api.custom_resources.connection import ConnectionMember
 from etcdmaint.api.custom_resources.defrag import EtcdDefragStatus
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.handlers.clusters.cluster_object import ClusterObject
+from etcdmaint.handlers.clusters.measuring import MeasuringTask
 from etcdmaint.handlers.compaction.gauges import show_compactors
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.defrag.controller import DefragController
@@ -34,7 +34,10 @@ MEMBER = LABELS | {"member_id": "0000000000000abc"}
 
 @pytest.fixture
 def world() -> World:
-    return World()
+    world = World()
+    for each in world.connections, world.clusters:
+        each._begin_term(world.measuring)
+    return world
 
 
 def known(controller: Controller[Any], name: str, namespace: str = "team-a", **obj: Any) -> Any:
@@ -45,8 +48,8 @@ def known(controller: Controller[Any], name: str, namespace: str = "team-a", **o
 
 def measured(
     world: World, reachable: bool, healthy: bool | None, status: Any = None, **sizes: int
-) -> ClusterObject:
-    found: ClusterObject = known(world.connections, "etcd", status=status or {})
+) -> MeasuringTask:
+    found: MeasuringTask = known(world.connections, "etcd", status=status or {}).measuring
     role = "leader" if reachable else None
     found.measurement = Measurement(
         Condition(reachable, "", ""),
@@ -308,8 +311,8 @@ def test_an_object_shows_whether_its_compaction_stalls_and_whether_its_interval_
     world: World,
 ) -> None:
     stalled: Any = SimpleNamespace(is_stalled=True, is_withheld=False)
-    known(world.connections, "etcd").compaction = stalled
-    known(world.clusters, "odd").compaction_interval_error = "5 minutes is no duration"
+    known(world.connections, "etcd").measuring.compaction = stalled
+    known(world.clusters, "odd").measuring.compaction_interval_error = "5 minutes is no duration"
 
     def show() -> None:
         world.connections.show_metrics()

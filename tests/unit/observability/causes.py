@@ -529,7 +529,7 @@ CAUSES = {
             15,
         ),
         "an object": Cause(
-            lambda it: it.protections[0].failure_metrics.record_reconcile_result(
+            lambda it: it.connections.failure_metrics.record_reconcile_result(
                 "etcd", Forbidden("no")
             ),
             {'controller_failing{kind="EtcdConnection", operation="reconcile"}': 1},

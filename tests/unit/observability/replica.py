@@ -20,6 +20,7 @@ from etcdmaint.cli.protection.protecting import KIND
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.endpoint import AddressMap
+from etcdmaint.handlers.clusters.measuring import MeasuringDependencies
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.observability import gateway, metrics
@@ -57,9 +58,8 @@ class Replica:
         REGISTRY.unregister(self._state)
         monkeypatch.setattr(metrics, "StateCollector", collector)
         term = self.operator._term
-        self.runs, self.policies, self.connections, self.clusters, *rest = term.controllers
-        self.floods, _, self.configurations, self.frames = rest
-        self.protections, self.contenders = self.operator._protections, self.operator._contenders
+        self.runs, self.policies, self.configurations, self.frames = term.controllers
+        self.connections, self.clusters = self.operator._etcds.controllers
         self.gateway = gateway.GatewayMetrics()
         self.is_protect = False
         self._begin_well()
@@ -68,12 +68,12 @@ class Replica:
         self.lead(True)
         for each in self.operator._controllers():
             each.failure_metrics.is_kind_installed = each.resource.kind != "EtcdCluster"
-        self.etcd = self.track(self.connections)
+        tasks = self.track(self.connections)
+        self.etcd, self.protected, self.floods = tasks.measuring, tasks.protection, tasks.floods
         self.measure()
-        self.protected = self.track(self.protections[0])
         self.protector = self.protected.protector
         self.protect(True, "Protected")
-        self.store, self.stored = self.track(self.floods), self.track(self.frames)
+        self.store, self.stored = self.floods.state, self.track(self.frames)
         self.stored.keys = GatewayKeys("/registry")
         self.policy(Active="Scheduled")
         rows = [{"name": "m", "memberID": f"{MEMBER:016x}", "outcome": "Defragmented"}]
@@ -88,12 +88,19 @@ class Replica:
         it = self.operator
         if not leads:
             it._term = it._new_term()
+        for each in self.connections, self.clusters:
+            if not leads:
+                each._end_term()
+            elif not it._term.begun:
+                each._begin_term(
+                    MeasuringDependencies(self.policies, self.runs.may_have_defragmented)
+                )
         it._term.begun = leads
         it._elector._changed(leads)
 
     def measure(self, it=None, *, reachable=True, file=GIB // 8, in_use=GIB // 8, **found):
         sizes = {"db_size": file, "db_size_in_use": in_use, "quota": GIB}
-        (it or self.etcd).measurement = Measurement(
+        (it.measuring if it else self.etcd).measurement = Measurement(
             Condition(reachable, "", ""),
             Condition(True, "", ""),
             cluster_id=1,
@@ -104,7 +111,7 @@ class Replica:
     def sample(self, *alarms, members=1, in_use=GIB // 8):
         """What a replica sees while none leads. The cluster has so many `members`, and one answers."""
         self.lead(False)
-        self.protections[0].set_leaderless(True)
+        self.connections.set_leaderless(True)
         self.protected.etcd.client = Mock(members=range(members))
         self.protector.sampler.sizes[MEMBER] = MemberSizes(GIB, in_use, GIB)
         self.protector.sampler.alarms = frozenset(alarms)

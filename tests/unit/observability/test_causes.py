@@ -132,9 +132,9 @@ async def test_one_object_in_trouble_shows_beside_others_that_are_well():
         conditions = [{"type": kind, "status": "False"} for kind in ("Valid", "Fits")]
         it.configuration("Fits", "True")
         it.track(it.configurations, "second", status={"conditions": conditions})
-        it.track(it.connections, "not measured")
+        it.track(it.connections, "not-measured")
         it.measure(it.track(it.connections, "second"), reachable=False)
-        it.track(it.frames, "not watched")
+        it.track(it.frames, "not-watched")
         stored = it.track(it.frames, "second")
         records = tuple(GatewayRecord(n, "1", damaged_at={"a": 1, "b": 2}) for n in "xy")
         stored.keys = GatewayKeys("/registry", records=records)

@@ -1,5 +1,6 @@
 """Reconciles the objects that lead to an etcd: EtcdConnections, and Cozystack's EtcdClusters.
 
-Begin with `connection.py`. It and `cluster.py` build on `cluster_object.py`, and run in the leading replica.
-The controllers in `handlers/compaction/` and `handlers/protection/` track the same objects.
+Begin with `managed_etcd.py`, which owns the tasks of one etcd. `controller.py` runs them, and `etcds.py`
+answers what the rest of the operator asks about them. The leader's task that measures is in `connection.py` and
+`cluster.py`, which build on `measuring.py`. The others are in `compaction/` and `protection/`.
 """

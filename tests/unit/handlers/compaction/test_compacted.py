@@ -94,7 +94,7 @@ async def test_a_winner_that_does_not_compact_is_reported_after_two_intervals(
         assert worked or "True" not in said
         assert set((await another_wins(world, 4, compacts=False))[1:]) == {"False"}
         assert "OnlyAnnounced" in world.condition()["message"]
-        (it,) = world.connections
+        it = world.measured
         assert (it.compaction.is_stalled, check(world)) == (True, "failed")
         assert (world.policies.compacted[-1], world.etcd.compactions) == (False, [])
         assert (last_success(world, monkeypatch) or 0) <= stopped

@@ -49,7 +49,7 @@ async def test_an_etcdcluster_asks_by_its_annotation() -> None:
         assert list(world.compactors) == []
         assert world.reasons == ["InvalidCompactionInterval"] * 6
         assert all(COMPACT in message for _, message in world.events)
-        (cluster,) = world.clusters
+        cluster = world.measured
         assert cluster.compaction_interval_error
         await world.annotate("10m")
         assert not cluster.compaction_interval_error

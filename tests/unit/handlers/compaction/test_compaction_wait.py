@@ -49,7 +49,7 @@ class Operator:
 
 
 def is_stalled(world):
-    (it,) = world.connections
+    it = world.measured
     return it.compaction.is_stalled
 
 

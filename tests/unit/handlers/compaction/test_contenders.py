@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.compaction.daemon import Compactors
-from etcdmaint.handlers.compaction.contenders import ClusterContenders, ConnectionContenders
+from etcdmaint.handlers.clusters.controller import EtcdController
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
@@ -33,14 +33,14 @@ class Scene(World):
         return copy.deepcopy(self.api.put(ETCD_CONNECTIONS, {"metadata": metadata, "spec": spec}))
 
     async def start(self, *parts):
-        self.tasks.append(asyncio.gather(*(each.run() for each in parts)))
+        self.tasks.append(asyncio.gather(*parts))
         await settle()
         return self.tasks[-1]
 
-    async def replica(self, kind=ConnectionContenders, compactors=None):
+    async def replica(self, kind=ETCD_CONNECTIONS, compactors=None):
         compactors = compactors or Compactors(self.clock, lambda *_: None)
-        self.contenders = kind(self.deps, compactors, ConnectionIntervals())
-        return await self.start(compactors, self.contenders)
+        self.controller = EtcdController(kind, self.deps, compactors, ConnectionIntervals())
+        return await self.start(compactors.run(), self.controller.run())
 
     async def write_for(self, seconds):
         """Each compaction must keep all that was written in the last interval."""
@@ -87,7 +87,7 @@ async def test_the_next_replica_compacts_within_two_intervals(scene, later, succ
 async def test_gaining_and_losing_the_lease_does_not_move_a_round(scene):
     await scene.replica(compactors=scene.compactors)
     await scene.write_for(450)
-    term = await scene.start(scene.connections)
+    term = await scene.start(scene.controller.lead(scene.measuring))
     assert scene.condition()["reason"] == "WonLast"
     await scene.write_for(EVERY)
     term.cancel()
@@ -102,7 +102,7 @@ async def test_while_the_api_is_away_the_last_settings_hold(scene):
     assert scene.gaps == [EVERY] * 3
 
 
-@pytest.mark.parametrize("kind", [ConnectionContenders, ClusterContenders])
+@pytest.mark.parametrize("kind", [ETCD_CONNECTIONS, ETCD_CLUSTERS], ids=lambda kind: kind.kind)
 @pytest.mark.parametrize(
     "edit", [{"interval": "0s"}, {"interval": "1h"}, {"etcdmaint.io/paused": "true"}]
 )
@@ -117,11 +117,10 @@ async def test_an_edit_that_no_watch_has_told_stops_the_next_round(scene, kind, 
 @pytest.mark.parametrize("interval", ["0s", "1h"])
 async def test_an_edit_counts_although_the_api_goes_away_right_after_it(scene, interval):
     await scene.replica(compactors=scene.compactors)
-    await scene.start(scene.connections)
+    await scene.start(scene.controller.lead(scene.measuring))
     edited = scene.ask(interval, 2)
     scene.api.outages, scene.lead_to = 10**6, Unavailable("no answer")
-    for controller in (scene.contenders, scene.connections):
-        controller.on_update(edited)
+    scene.controller.on_update(edited)
     await scene.write_for(2 * EVERY)
     assert scene.etcd.txns == []
 

@@ -22,10 +22,10 @@ async def test_the_members_commit_before_they_are_measured(scene, calls):
         world.policies.all_watched = scene != "no policy"
         refusal = PermissionDenied if scene == "no right" else RevisionCompacted
         world.etcd.compact = AsyncMock(side_effect=refusal("refused"))
-        (it,) = world.connections
+        it = world.measured
         well = replace(full(), healthy=Condition(True, "Healthy", ""))
         it.measurement = well if scene == "well" else full()
-        assert (await world.connections.measure(it)).answered
+        assert (await it.measure()).answered
     sent = [(call.args, call.kwargs["physical"]) for call in world.etcd.compact.call_args_list]
     assert sent == [((-1,), True)] * calls
 

@@ -71,7 +71,7 @@ async def test_a_quota_that_is_told_late_or_was_raised_counts_within_minutes() -
 async def test_after_a_restore_no_earlier_scrape_or_size_counts():
     async with working() as world:
         await world.connect()
-        (connection,), (it,) = world.dialled, world.connections
+        (connection,), it = world.dialled, world.measured
         await world.clock.advance(2 * 3600)
         assert len(it.obj["status"]["sizes"]) > 1
         asked, connection.raft_index = connection.metrics_asked, 4
@@ -195,7 +195,7 @@ async def test_a_status_that_a_clock_dated_in_the_future_is_written_anew() -> No
 async def test_only_while_protection_is_off_the_status_says_what_it_would_lack():
     async with working() as world:
         await world.connect()
-        (it,) = world.connections
+        it = world.measured
         found = replace(it.measurement, healthy=Condition(True, "Healthy", "All is well"))
         ready = find_condition(
             status_if_worth_writing(it.obj, found, datetime.now(UTC), force=False)["conditions"],
@@ -212,7 +212,7 @@ async def test_the_outlook_knows_a_quota_from_the_metrics_between_two_scrapes(mo
     async with working() as world:
         world.quota = 2 << 30
         await world.connect()
-        (it,) = world.connections
+        it = world.measured
         for _ in range(12):
             await world.clock.advance(15)
             assert "would absorb a client" in it.measurement.protection_outlook

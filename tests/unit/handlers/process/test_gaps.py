@@ -106,7 +106,7 @@ def test_after_a_restart_of_kopf_every_controller_lists_again(scene, leads, kind
 
     first, again = scene.lists_after(restart, leads=leads)
     assert set(first) == kinds
-    assert again == first
+    assert again == dict.fromkeys(kinds, 1) | ({"etcdconnections": 2} if leads else {})
 
 
 def test_after_a_gap_in_one_watch_only_the_controllers_of_that_kind_list_again(scene):
@@ -118,5 +118,5 @@ def test_after_a_gap_in_one_watch_only_the_controllers_of_that_kind_list_again(s
         for query in ({"watch": "true"}, {"limit": "100"}):
             await guard(SimpleNamespace(url=url.with_query(query)), answer)
 
-    first, again = scene.lists_after(watch_and_list)
-    assert again == {"etcdconnections": first["etcdconnections"]}
+    _, again = scene.lists_after(watch_and_list)
+    assert again == {"etcdconnections": 2}

@@ -1,4 +1,4 @@
-"""Plays a plot of tests/floods.py against the real FloodController, on the virtual clock.
+"""Plays a plot of tests/floods.py against the real FloodTask, on the virtual clock.
 
 etcd, the API server and quota protection are fakes, because a thousand floods would take days on real ones.
 The file is a model: values are packed in order, a flood strands up to 0.26 times its bytes, and history is
@@ -18,7 +18,7 @@ from types import SimpleNamespace
 from etcdmaint.api.custom_resources.brake import BRAKE_POLICY_NAME, Brake
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import Header, KeyValue, MemberStatus, RangeResult
-from etcdmaint.handlers.protection.floods import ConnectionFloods
+from etcdmaint.handlers.protection.floods import FloodReadLimits, FloodTask
 from etcdmaint.health.room.pages import PagePacker
 from etcdmaint.keyspace import Keyspace, Location
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Unavailable
@@ -28,6 +28,7 @@ from etcdmaint.storage.usage import file_bytes
 from tests import floods
 from tests.floods import QUOTA
 from tests.unit.clock import START
+from tests.unit.handlers.runtime.house import Connections
 from tests.unit.members import figures
 
 KEYS = Keyspace()
@@ -325,18 +326,25 @@ class World:
         etcd = SimpleNamespace(
             client=self.etcd, target=SimpleNamespace(kubernetes_prefix="/registry")
         )
-        protected = SimpleNamespace(etcd=etcd, protector=self.protector)
         protection = SimpleNamespace(
-            active_protection=lambda _: protected, protected_condition=lambda _: None
+            etcd=etcd, protector=self.protector, is_active=True, reportable_condition=None
         )
         self.growth, self._sample_at, self.protector.unusable_free_bytes = GrowthTracker(), 0.0, 0
-        self.controller = ConnectionFloods(deps, protection)
-        self.watched = self.controller.on_update(self.connection)
+        self.controller = Connections(deps)
+        stored = self.controller.on_update(self.connection)
+        self.floods = FloodTask(
+            self.controller,
+            stored,
+            protection,
+            FloodReadLimits(),
+            on_condition_changed=lambda: None,
+        )
+        self.watched = self.floods.state
 
     async def run(self, until):
         while not until() and self.time < self.plot.seconds:
             self.controller.on_update(self.connection)
-            await self.sleep(0.05 + await self.controller.reconcile(self.watched))
+            await self.sleep(0.05 + await self.floods.reconcile())
 
     async def play(self):
         plot = self.plot

@@ -4,8 +4,7 @@ from unittest.mock import AsyncMock, Mock
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
-from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.protection.protected_kinds import ConnectionProtection
+from etcdmaint.handlers.clusters.etcds import Etcds
 from tests.unit.handlers.etcds import World
 
 
@@ -13,14 +12,14 @@ async def test_a_burst_outlasts_an_update_of_the_connection_unless_that_ends_ear
     world = World()
     await world.connect(quotaProtection={"earlyCompaction": True})
     obj = await world.api.get(ETCD_CONNECTIONS, "ns", "etcd")
-    controller = ConnectionProtection(world.deps, ConnectionIntervals())
-    controller._step = AsyncMock(return_value=(0, Condition(True, "Protected", "")))
-    it = controller.on_update(obj)
+    controller, it = world.connections, world.protection
+    it._step = AsyncMock(return_value=(0, Condition(True, "Protected", "")))
     it.protector = Mock(is_quota_near=False)
-    await controller.reconcile(it)
+    await it.reconcile()
     it.protector.is_quota_near = True
     controller.on_update(obj)
-    assert controller.is_in_write_burst(it.ref.key)
+    assert Etcds([controller]).is_in_write_burst(it.ref.key)
     obj["spec"]["quotaProtection"] = {"rescue": True}
-    await controller.reconcile(controller.on_update(obj))
-    assert not controller.is_in_write_burst(it.ref.key)
+    controller.on_update(obj)
+    await it.reconcile()
+    assert not Etcds([controller]).is_in_write_burst(it.ref.key)

@@ -61,11 +61,8 @@ async def test_the_condition_names_a_brake_also_while_the_live_data_is_unknown()
     await run_for(world, 100)
 
     def told(status, reason):
-        uid = world.watched.ref.uid
-        world.controller._protection.protected_condition = {
-            uid: Condition(status, reason, "Why.")
-        }.get
-        return world.controller.protected_condition(uid)
+        world.floods._protection.reportable_condition = Condition(status, reason, "Why.")
+        return world.floods.protected_condition()
 
     (brake,) = world.watched.brakes.in_force
     named = f"An EtcdBrake denies new {brake.scope}. Why."

@@ -8,14 +8,11 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.api.custom_resources.protection import Incident
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.host import Host
 from etcdmaint.etcd.transport.access import Access, Login
-from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.protection.protected_kinds import ConnectionProtection
 from etcdmaint.protection.protector import Protector
 from tests.unit.clock import settle
 from tests.unit.handlers.etcds import World
@@ -25,21 +22,20 @@ from tests.unit.handlers.scraping import LABELS, shown
 class Protecting(World):
     async def edit(self, generation):
         await self.connect(generation, quotaProtection={"rescue": True})
-        self.it = self.controller.on_update(await self.api.get(ETCD_CONNECTIONS, "ns", "etcd"))
+        self.it = self.protection
 
     async def step(self):
-        await self.controller._attempt(self.it)
+        await self.connections._attempt(self.it._stored, self.it)
         return self.status
 
     @property
     def status(self):
-        return self.controller.protected_condition(self.it.ref.uid).status
+        return self.it.reportable_condition.status
 
 
 @pytest.fixture
 async def world():
     world = Protecting()
-    world.controller = ConnectionProtection(world.deps, ConnectionIntervals())
     await world.edit(1)
     protector = world.it.protector
     protector.step, protector.sampler.sizes = AsyncMock(return_value=15.0), dict.fromkeys(range(3))
@@ -53,9 +49,9 @@ async def test_a_new_spec_is_not_protected_by_a_sample_of_the_old_one(world):
     assert world.status is None
     world.api.outages = 1
     assert await world.step() is None
-    world.controller.on_condition_changed = Mock()
+    world.it._on_condition_changed = Mock()
     assert await world.step() is True
-    world.controller.on_condition_changed.assert_called_once()
+    world.it._on_condition_changed.assert_called_once()
 
 
 async def test_a_step_that_crashes_leaves_no_promise(world):
@@ -83,7 +79,7 @@ async def test_a_rescue_by_a_replica_that_is_gone_shows_from_the_status(world):
 
     incidents = [incident(-5, "Rescued."), incident(-1, "Not rescued."), incident(999, "Rescued.")]
     world.it.obj["status"] = {"incidents": incidents}
-    with shown(world.controller.show_metrics) as value:
+    with shown(world.connections.show_metrics) as value:
         at = value("quota_protection_last_rescue_timestamp_seconds", **LABELS | {"namespace": "ns"})
     assert at == world.clock.now().timestamp() - 300
 
@@ -169,7 +165,7 @@ async def test_sizes_that_arrive_after_a_change_are_dropped(world, burst, change
         world.it.etcd.reread_everything()
         await world.step()
     else:
-        await world.controller.release(world.it)
+        await world.it.release()
     answer.set()
     await settle()
     assert world.it.etcd.target.volume_size is None

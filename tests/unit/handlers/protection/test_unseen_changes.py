@@ -5,11 +5,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.target import Target
-from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.protection.protected_kinds import ConnectionProtection
 from etcdmaint.protection.early_compaction import prevention
 from tests.unit.handlers.etcds import World, working
 
@@ -30,8 +27,7 @@ CHANGES = {
 async def test_protection_reads_its_object_first_and_needs_no_answer(change, monkeypatch):
     world = World()
     await world.connect(quotaProtection={"earlyCompaction": True, "rescue": True})
-    controller = ConnectionProtection(world.deps, ConnectionIntervals())
-    it = controller.on_update(await world.api.get(ETCD_CONNECTIONS, "ns", "etcd"))
+    it = world.protection
     it.generation, it.etcd.target = 1, Target(seeds=(Endpoint("one"),))
     monkeypatch.setattr(world, "find", AsyncMock(return_value=it.etcd.target))
     CHANGES[change](world.api, world.api.objects[KEY])
@@ -58,8 +54,7 @@ async def test_a_replica_whose_rescue_is_refused_reads_the_member_list_again():
     """A standby may still take a member for the learner that it was minutes ago."""
     world = World()
     await world.connect(quotaProtection={"rescue": True})
-    controller = ConnectionProtection(world.deps, ConnectionIntervals())
-    it = controller.on_update(await world.api.get(ETCD_CONNECTIONS, "ns", "etcd"))
+    it = world.protection
     cluster = await it.etcd.open(it.generation)
     cluster.refresh = AsyncMock()
     it.protector = Mock(
@@ -70,6 +65,6 @@ async def test_a_replica_whose_rescue_is_refused_reads_the_member_list_again():
         incidents=(),
     )
     for _ in range(10):
-        await controller.reconcile(it)
+        await it.reconcile()
         await world.clock.advance(1)
     assert cluster.refresh.await_count == 1

@@ -94,7 +94,7 @@ async def test_a_status_that_meets_a_restore_is_written_for_the_restored_spec():
         await settle()
         house.api.objects["etcdconnections", "ns", "etcd"] = restored
         house.connections.status = {"clusterID": "1"}
-        house.connections.wake(it.ref.uid)
+        it.reconcile_requested.set()
         await settle()
         assert (it.generation, house.api.conflicts) == (1, 1)
         assert house.api.objects["etcdconnections", "ns", "etcd"]["status"]["clusterID"] == "1"

@@ -28,8 +28,9 @@ class Starved(Replica):
 
     def __init__(self, monkeypatch):
         super().__init__(monkeypatch)
-        self.rescuer = self.track(self.protections[0], "other").protector = Mock(is_rescuing=True)
-        self.contender = self.track(self.contenders[0])
+        other = self.track(self.connections, "other")
+        self.rescuer = other.protection.protector = Mock(is_rescuing=True)
+        self.contender = self.track(self.connections).contender
         self.protected.allowed_protection = AllowedActions(rescue=True)
         self.protected.etcd.error = SILENT
         self.set_policy(when={})
@@ -46,7 +47,7 @@ class Starved(Replica):
 
     async def measure_as(self, found):
         self.etcd.etcd.measure = AsyncMock(return_value=found)
-        await self.connections.measure(self.etcd)
+        await self.etcd.measure()
 
     def waiting(self):
         for _ in range(3):
@@ -54,9 +55,9 @@ class Starved(Replica):
         jobs = {
             "measurement": self.connections.cluster_if_delayable(self.etcd),
             "policy": self.policies.cluster_if_delayable(self.nightly),
-            "protection": self.protections[0].cluster_if_delayable(self.protected),
-            "compactor": self.contenders[0].cluster_if_delayable(self.contender),
-            "floods": self.floods.cluster_if_delayable(self.store),
+            "protection": self.connections.cluster_if_delayable(self.protected),
+            "compactor": self.connections.cluster_if_delayable(self.contender),
+            "floods": self.connections.cluster_if_delayable(self.floods),
         }
         holds_back = self.operator._deps.rescue_priority.should_delay
         waiting = {name for name, cluster in jobs.items() if cluster and holds_back(cluster)}
@@ -140,7 +141,7 @@ async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replic
     monitor = replica.protected.etcd
     monitor._deps = Mock(clock=replica.operator._clock, clusters=AsyncMock())
     acquire = monitor._deps.connections.acquire = AsyncMock(side_effect=SILENT)
-    await replica.protections[0]._step(replica.protected, AllowedActions(rescue=True))
+    await replica.protected._step(AllowedActions(rescue=True))
     assert acquire.call_args.kwargs == {"redial_after_failure": is_full}
 
 
@@ -178,7 +179,7 @@ async def test_a_member_is_in_its_turn_during_a_run_or_a_rescue_that_overlaps_th
     def is_in_turn(**row):
         status = {"members": [{"name": "m", "memberID": f"{1:016x}", **row}]}
         replica.track(replica.runs, "now", spec=REF).obj["status"] = status
-        return replica.connections.may_have_defragmented(replica.etcd.ref.key, began, 1)
+        return replica.etcd.may_have_defragmented(began, 1)
 
     done = {"outcome": "Defragmented", "startedAt": "2026-01-01T00:00:00Z"}
     assert is_in_turn(reason=IN_FLIGHT)

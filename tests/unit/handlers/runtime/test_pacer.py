@@ -5,13 +5,13 @@ from collections import Counter
 
 import pytest
 
-from etcdmaint.handlers.clusters.cluster import ClusterController
-from etcdmaint.handlers.clusters.connection import ConnectionController
-from etcdmaint.handlers.compaction.contenders import ConnectionContenders
+from etcdmaint.handlers.clusters.cluster import ClusterTask
+from etcdmaint.handlers.clusters.connection import ConnectionTask
+from etcdmaint.handlers.compaction.contenders import ContenderTask
 from etcdmaint.handlers.defrag.controller import DefragController
 from etcdmaint.handlers.defrag.policy_controller import PolicyController
-from etcdmaint.handlers.protection.floods import ConnectionFloods
-from etcdmaint.handlers.protection.protected_kinds import ConnectionProtection
+from etcdmaint.handlers.protection.floods import FloodTask
+from etcdmaint.handlers.protection.protectors import ProtectionTask
 from tests.unit.handlers.runtime.house import House
 
 OBJECTS = 50
@@ -20,7 +20,7 @@ OBJECTS = 50
 async def begun_in_each_pass(paced, gone=()):
     """All are woken at once, and hang as at a silent member. Those that are `gone` are deleted meanwhile."""
     house = House()
-    house.connections.may_be_throttled = paced
+    house.connections.may_be_throttled = lambda _: paced
     begun = Counter()
     passes = 0
 
@@ -54,8 +54,9 @@ async def test_an_object_that_is_deleted_in_the_line_holds_up_no_other():
 
 
 def test_what_protects_an_etcd_or_works_on_it_never_stands_in_line():
-    routine = (ConnectionController, ClusterController, ConnectionContenders, PolicyController)
-    assert all(each.may_be_throttled for each in routine)
-    assert not any(
-        each.may_be_throttled for each in (ConnectionProtection, ConnectionFloods, DefragController)
-    )
+    assert all(each.may_be_throttled for each in (ConnectionTask, ClusterTask, ContenderTask))
+    assert not any(each.may_be_throttled for each in (ProtectionTask, FloodTask))
+    deps = House().deps
+    defrags = DefragController(deps)
+    assert PolicyController(deps, defrags).may_be_throttled(None)
+    assert not defrags.may_be_throttled(None)

@@ -1,0 +1,107 @@
+"""Owns the tasks that work on one etcd, and connects them to each other.
+
+| Task | What it does | Runs in |
+|---|---|---|
+| `protection` | Compacts early, and rescues a full etcd | Every replica |
+| `contender` | Takes part in the election of who compacts | Every replica |
+| `floods` | Looks for floods of new objects, and brakes them | The leader |
+| `measuring` | Measures etcd for policies and metrics, and writes the status | The leader |
+
+A task reads what another knows, and never waits for that. For the same reason, each task that connects has an
+`EtcdMonitor` of its own: one that hangs in a read of a Secret, or of the member list, holds up no other.
+"""
+
+from collections.abc import Callable
+
+from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
+from etcdmaint.compaction.daemon import Compactors
+from etcdmaint.handlers.clusters.cluster import ClusterTask
+from etcdmaint.handlers.clusters.connection import ConnectionTask
+from etcdmaint.handlers.clusters.measuring import MeasuringDependencies, MeasuringTask
+from etcdmaint.handlers.compaction.contenders import ContenderTask
+from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
+from etcdmaint.handlers.protection.floods import FloodReadLimits, FloodTask
+from etcdmaint.handlers.protection.protectors import ProtectionTask
+from etcdmaint.handlers.runtime.controller import AnyController, StoredObject
+from etcdmaint.handlers.runtime.etcd_task import EtcdTask
+from etcdmaint.kube.client import Json
+from etcdmaint.kube.resources import ObjectRef
+
+
+class ManagedEtcd(StoredObject):
+    """One EtcdConnection or EtcdCluster, and its tasks. Those of the leader are None in a standby."""
+
+    def __init__(
+        self,
+        controller: AnyController,
+        ref: ObjectRef,
+        obj: Json,
+        *,
+        compactors: Compactors,
+        intervals: ConnectionIntervals,
+        is_leaderless: Callable[[], bool],
+    ) -> None:
+        super().__init__(ref, obj)
+        self._controller = controller
+        self._compactors = compactors
+        self._intervals = intervals
+        self.protection = ProtectionTask(
+            controller,
+            self,
+            self._new_monitor(),
+            is_leaderless=is_leaderless,
+            on_condition_changed=self._write_status_now,
+        )
+        self.contender = ContenderTask(controller, self, self._new_monitor(), compactors)
+        self.floods: FloodTask | None = None
+        self.measuring: MeasuringTask | None = None
+
+    @property
+    def tasks(self) -> list[EtcdTask]:
+        """The tasks that this etcd has now."""
+        tasks = self.protection, self.contender, self.measuring, self.floods
+        return [each for each in tasks if each is not None]
+
+    def add_leader_tasks(self, shared: MeasuringDependencies, limits: FloodReadLimits) -> None:
+        """Build the leader's tasks. They start from the stored status, as another replica may have led."""
+        self.floods = FloodTask(
+            self._controller,
+            self,
+            self.protection,
+            limits,
+            on_condition_changed=self._write_status_now,
+        )
+        task_class = ConnectionTask if self.ref.resource == ETCD_CONNECTIONS else ClusterTask
+        self.measuring = task_class(
+            self._controller,
+            self,
+            self._new_monitor(),
+            self._compactors,
+            shared,
+            self.protection,
+            self.floods,
+        )
+
+    def drop_leader_tasks(self) -> None:
+        """Forget the leader's tasks, and all that they know."""
+        self.floods = None
+        self.measuring = None
+
+    @property
+    def is_urgent(self) -> bool:
+        """Whether the etcd was full when last seen, or only its policy would heal it if it fills."""
+        if self.protection.was_full:
+            return True
+        if self.measuring is None:
+            return False
+        if self.measuring.was_full:
+            return True
+        return not self.protection.allows_rescue and self.measuring.is_healed_by_policy
+
+    def _new_monitor(self) -> EtcdMonitor:
+        return EtcdMonitor(self._controller.deps, self.ref, self._intervals)
+
+    def _write_status_now(self) -> None:
+        """Wake the task that writes the status. An EtcdCluster gets no status from this operator."""
+        if isinstance(self.measuring, ConnectionTask):
+            self.measuring.reconcile_requested.set()
