@@ -17,8 +17,9 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compaction.conditions import compacting_condition
+from etcdmaint.handlers.monitor.dialer import Dialer
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
-from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
+from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
 from etcdmaint.health.consistency import Comparison, compare_members
 from etcdmaint.kube.resources import ObjectRef
 from tests.controlplane.processes import wait_until
@@ -65,12 +66,11 @@ async def test_a_key_that_is_missing_at_the_same_revision_is_found(etcd_cluster_
     assert found.member_ids == (odd.id,)
     assert "number of keys" in found.message
     async with await connect(cluster) as client:
-        deps = Mock(
-            clock=SystemClock(), dial=AsyncMock(return_value=client), connections=ConnectionPool()
-        )
+        deps = Mock(clock=SystemClock(), dial=AsyncMock(return_value=client))
         deps.clusters.find = AsyncMock(return_value=Target(seeds=()))
         ref = ObjectRef(ETCD_CONNECTIONS, "default", "etcd", "uid")
-        monitor = EtcdMonitor(deps, ref, ConnectionIntervals(rpc_timeout=20))
+        dialer = Dialer(deps.clock, ConcurrencyLimiter(1, extra_in_total=0), ref.namespace)
+        monitor = EtcdMonitor(deps, ref, ConnectionIntervals(rpc_timeout=20), dialer)
         for _ in range(2):
             assert (await monitor.measure(1, compaction_gap=0.0)).healthy.reason == "MembersDiffer"
 

@@ -17,6 +17,7 @@ from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import MemberStatus, RangeResult
 from etcdmaint.handlers.clusters.controller import EtcdController
 from etcdmaint.handlers.clusters.measuring import MeasuringDependencies
+from etcdmaint.handlers.monitor.dialer import Dialer
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.protection.protectors import ProtectionTask
 from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
@@ -182,6 +183,9 @@ class World:
         """The task that measures the only etcd."""
         (etcd,) = *self.connections, *self.clusters
         return etcd.measuring
+
+    def dialer(self) -> Dialer:
+        return Dialer(self.clock, self.deps.dial_limit, "ns")
 
     async def find(self, namespace: str, ref: Any) -> Target:
         """Stands for `Clusters`."""

@@ -9,6 +9,7 @@
 
 A task reads what another knows, and never waits for that. For the same reason, each task that connects has an
 `EtcdMonitor` of its own: one that hangs in a read of a Secret, or of the member list, holds up no other.
+The monitors share one `Dialer`, and so normally one connection.
 """
 
 from collections.abc import Callable
@@ -19,6 +20,7 @@ from etcdmaint.handlers.clusters.cluster import ClusterTask
 from etcdmaint.handlers.clusters.connection import ConnectionTask
 from etcdmaint.handlers.clusters.measuring import MeasuringDependencies, MeasuringTask
 from etcdmaint.handlers.compaction.contenders import ContenderTask
+from etcdmaint.handlers.monitor.dialer import Dialer
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.protection.floods import FloodReadLimits, FloodTask
 from etcdmaint.handlers.protection.protectors import ProtectionTask
@@ -45,6 +47,7 @@ class ManagedEtcd(StoredObject):
         self._controller = controller
         self._compactors = compactors
         self._intervals = intervals
+        self._dialer = Dialer(controller.deps.clock, controller.deps.dial_limit, ref.namespace)
         self.protection = ProtectionTask(
             controller,
             self,
@@ -99,7 +102,7 @@ class ManagedEtcd(StoredObject):
         return not self.protection.allows_rescue and self.measuring.is_healed_by_policy
 
     def _new_monitor(self) -> EtcdMonitor:
-        return EtcdMonitor(self._controller.deps, self.ref, self._intervals)
+        return EtcdMonitor(self._controller.deps, self.ref, self._intervals, self._dialer)
 
     def _write_status_now(self) -> None:
         """Wake the task that writes the status. An EtcdCluster gets no status from this operator."""

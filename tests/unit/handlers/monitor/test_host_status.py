@@ -97,7 +97,7 @@ async def test_the_first_connection_reads_the_pods_and_only_a_measurement_reads_
     """Quota protection opens and never measures, and must not wait for the API server."""
     world = InPods()
     ref = ObjectRef(ETCD_CLUSTERS, "ns", "etcd", "uid")
-    monitor = EtcdMonitor(world.deps, ref, ConnectionIntervals(reread_secrets=1e9))
+    monitor = EtcdMonitor(world.deps, ref, ConnectionIntervals(reread_secrets=1e9), world.dialer())
 
     def memory():
         return [host.memory.bytes for host in monitor.target.hosts.values()]

@@ -8,18 +8,18 @@ import pytest
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.errors import MemberUnreachable, WrongMember
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
-from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ObjectRef
-from tests.unit.clock import FakeClock, settle
-from tests.unit.handlers.etcds import World
+from tests.unit.clock import settle
+from tests.unit.handlers.etcds import World, working
 
 
 async def monitors(*uids):
     world = World()
     await world.connect()
     refs = (ObjectRef(ETCD_CONNECTIONS, "ns", "etcd", uid) for uid in uids)
-    made = [EtcdMonitor(world.deps, ref, ConnectionIntervals()) for ref in refs]
+    dialers = {uid: world.dialer() for uid in uids}
+    made = [EtcdMonitor(world.deps, ref, ConnectionIntervals(), dialers[ref.uid]) for ref in refs]
     await asyncio.gather(*(each.open(1) for each in made))
     return world, *made
 
@@ -37,8 +37,17 @@ async def test_a_connection_outlasts_the_lease_while_the_api_server_is_away():
 
 
 async def test_objects_with_the_same_endpoints_share_nothing():
-    _, one, other = await monitors("a", "b")
-    assert one.client is not other.client
+    async with working() as world:
+        await world.connect(compaction={"interval": "5m"})
+        twin = world.api.objects["etcdconnections", "ns", "etcd"] | {
+            "metadata": {"name": "twin", "creationTimestamp": "2026-01-01T00:00:00Z"}
+        }
+        world.connections.on_update(world.api.put(ETCD_CONNECTIONS, twin))
+        await settle()
+        one, other = world.connections
+        assert one.contender.etcd.client is one.measuring.etcd.client
+        assert other.contender.etcd.client is other.measuring.etcd.client
+        assert one.contender.etcd.client is not other.contender.etcd.client
 
 
 async def test_each_user_follows_a_changed_spec_in_its_own_time():
@@ -117,7 +126,7 @@ async def test_near_the_quota_only_a_changed_spec_is_read_again():
 
 async def dials_at_a_silent_etcd(*users, one_after_the_other=False):
     """Each user is its address, and whether it dials by itself. Return the addresses that were dialled."""
-    pool, clock, dialled = ConnectionPool(), FakeClock(), []
+    dialer, dialled = World().dialer(), []
 
     async def acquire(address, own_dial):
         async def dial():
@@ -126,7 +135,7 @@ async def dials_at_a_silent_etcd(*users, one_after_the_other=False):
             raise MemberUnreachable(address)
 
         with pytest.raises(MemberUnreachable, match=address) as raised:
-            await pool.acquire("uid", address, dial, clock, "", redial_after_failure=own_dial)
+            await dialer.acquire(address, dial, redial_after_failure=own_dial)
         return raised  # as a monitor keeps its error
 
     if one_after_the_other:

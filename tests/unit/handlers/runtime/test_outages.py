@@ -140,7 +140,7 @@ async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replic
     replica.protector.sampler.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
     monitor = replica.protected.etcd
     monitor._deps = Mock(clock=replica.operator._clock, clusters=AsyncMock())
-    acquire = monitor._deps.connections.acquire = AsyncMock(side_effect=SILENT)
+    acquire = monitor._dialer.acquire = AsyncMock(side_effect=SILENT)
     await replica.protected._step(AllowedActions(rescue=True))
     assert acquire.call_args.kwargs == {"redial_after_failure": is_full}
 
