@@ -129,7 +129,7 @@ class MeasuringTask(CompactingTask):
                 compacted_revision = compactor.progress.announcements.revision
                 self.etcd.note_compaction(compacted_revision)
             if self._awaits_host_sizes():
-                self.etcd.reread_target(max_age=_HOST_SIZES_REREAD_SECONDS)
+                self.etcd.reread_sizes(max_age=_HOST_SIZES_REREAD_SECONDS)
             began_at = self._deps.clock.now()
             measurement = await self.etcd.measure(
                 self.generation, compaction_gap=self._max_seconds_between_compactions()

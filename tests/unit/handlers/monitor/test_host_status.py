@@ -110,3 +110,24 @@ async def test_the_first_connection_reads_the_pods_and_only_a_measurement_reads_
     assert memory() == [2 * GIB]
     assert (await monitor.measure(1, compaction_gap=0.0)).hosts[0].memory.bytes == GIB
     assert memory() == [GIB]
+
+
+async def test_sizes_that_the_charts_job_stores_later_show_in_the_measurement_that_reads_them(
+    monkeypatch,
+):
+    monkeypatch.setattr("etcdmaint.handlers.clusters.measuring.can_have_record", lambda *_: True)
+    async with working() as world:
+        await world.connect()
+        target, reads = world.measured.etcd.target, []
+        members = world.measured.etcd.client.members
+        host = Host(memory=HostCapacity(3 * GIB, SizeSource.MEASURED))
+
+        async def find(*_):
+            reads.append(len(world.policies.measured))
+            await world.clock.sleep(1)
+            return replace(target, hosts={each.id: host for each in members})
+
+        world.find = find
+        await world.clock.advance(120)
+        (measurement,) = (world.policies.measured[each] for each in reads)
+        assert {each.memory.bytes for each in measurement.hosts.values()} == {3 * GIB}
