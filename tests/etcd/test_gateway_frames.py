@@ -29,6 +29,7 @@ from tests.etcd.commandline import endpoints
 from tests.etcd.gateways import policy, publish
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.compression.world import V1_38, Api
+from tests.unit.handlers.runtime.house import Connections
 from tests.unit.kube.fakes import FakeLeadership
 
 pytestmark = pytest.mark.etcd
@@ -92,16 +93,15 @@ class Operator:
             **options,
         )
         intervals = CompressionIntervals()
-        self.controller = compression_frames.FrameController(
-            deps,
+        metadata = {"namespace": "ns", "name": "etcd", "uid": "u"}
+        controller = Connections(deps)
+        self.task = compression_frames.FrameTask(
+            controller,
+            controller.on_update({"metadata": metadata, "spec": {"kubernetesStorage": {}}}),
             intervals,
             CompressionController(
                 deps, intervals, migration_object="", control_plane_namespaces=()
             ),
-        )
-        metadata = {"namespace": "ns", "name": "etcd", "uid": "u"}
-        self.state = self.controller.on_update(
-            {"metadata": metadata, "spec": {"kubernetesStorage": {}}}
         )
 
     def answer(self, module, name, result):
@@ -122,13 +122,13 @@ class Operator:
             metrics.GATEWAY_LAST_DAMAGE,
         ):
             self.monkeypatch.setattr(each, "samples", [])
-        self.controller.show_metrics()
+        self.task.show_metrics()
         return {tuple(each.labels.values())[2:]: each.value for each in gauge.samples}
 
     async def faults(self):
         """The conditions that are False an hour later."""
         self.clock.time += 3600
-        await self.controller.reconcile(self.state)
+        await self.task.reconcile()
         return {
             kind for kind, status, _ in self.shown(metrics.GATEWAY_CONDITION) if status == "False"
         }

@@ -16,6 +16,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import MemberStatus, RangeResult
 from etcdmaint.handlers.clusters.controller import EtcdController
+from etcdmaint.handlers.clusters.managed_etcd import LeaderDependencies
 from etcdmaint.handlers.clusters.measuring import MeasuringDependencies
 from etcdmaint.handlers.monitor.dialer import Dialer
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
@@ -167,7 +168,7 @@ class World:
         )
         self.compactors = Compactors(self.clock, lambda *_: None)
         self.policies = Policies()
-        self.measuring = MeasuringDependencies(self.policies, lambda *_: False)
+        self.leader = LeaderDependencies(MeasuringDependencies(self.policies, lambda *_: False))
         shared = (deps, self.compactors, ConnectionIntervals())
         self.connections = EtcdController(ETCD_CONNECTIONS, *shared)
         self.clusters = EtcdController(ETCD_CLUSTERS, *shared)
@@ -238,7 +239,7 @@ async def working(api: FakeApi | None = None, world: World | None = None) -> Asy
     async with asyncio.TaskGroup() as group:
         work = (world.compactors, world.connections, world.clusters)
         tasks = [group.create_task(each.run()) for each in work]
-        tasks += [group.create_task(each.lead(world.measuring)) for each in work[1:]]
+        tasks += [group.create_task(each.lead(world.leader)) for each in work[1:]]
         await settle()
         yield world
         for task in tasks:

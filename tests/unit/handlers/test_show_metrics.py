@@ -36,7 +36,7 @@ MEMBER = LABELS | {"member_id": "0000000000000abc"}
 def world() -> World:
     world = World()
     for each in world.connections, world.clusters:
-        each._begin_term(world.measuring)
+        each._begin_term(world.leader)
     return world
 
 

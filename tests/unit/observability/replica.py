@@ -20,7 +20,6 @@ from etcdmaint.cli.protection.protecting import KIND
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.endpoint import AddressMap
-from etcdmaint.handlers.clusters.measuring import MeasuringDependencies
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.observability import gateway, metrics
@@ -58,7 +57,7 @@ class Replica:
         REGISTRY.unregister(self._state)
         monkeypatch.setattr(metrics, "StateCollector", collector)
         term = self.operator._term
-        self.runs, self.policies, self.configurations, self.frames = term.controllers
+        self.runs, self.policies, self.configurations = term.controllers
         self.connections, self.clusters = self.operator._etcds.controllers
         self.gateway = gateway.GatewayMetrics()
         self.is_protect = False
@@ -73,7 +72,7 @@ class Replica:
         self.measure()
         self.protector = self.protected.protector
         self.protect(True, "Protected")
-        self.store, self.stored = self.floods.state, self.track(self.frames)
+        self.store, self.stored = self.floods.state, tasks.frames
         self.stored.keys = GatewayKeys("/registry")
         self.policy(Active="Scheduled")
         rows = [{"name": "m", "memberID": f"{MEMBER:016x}", "outcome": "Defragmented"}]
@@ -92,9 +91,7 @@ class Replica:
             if not leads:
                 each._end_term()
             elif not it._term.begun:
-                each._begin_term(
-                    MeasuringDependencies(self.policies, self.runs.may_have_defragmented)
-                )
+                each._begin_term(it._term.leader_dependencies(each.resource))
         it._term.begun = leads
         it._elector._changed(leads)
 

@@ -134,8 +134,7 @@ async def test_one_object_in_trouble_shows_beside_others_that_are_well():
         it.track(it.configurations, "second", status={"conditions": conditions})
         it.track(it.connections, "not-measured")
         it.measure(it.track(it.connections, "second"), reachable=False)
-        it.track(it.frames, "not-watched")
-        stored = it.track(it.frames, "second")
+        stored = it.track(it.connections, "second").frames
         records = tuple(GatewayRecord(n, "1", damaged_at={"a": 1, "b": 2}) for n in "xy")
         stored.keys = GatewayKeys("/registry", records=records)
         stored.conditions = dict.fromkeys(("Compressing", "Readable"), Condition(False, "", ""))

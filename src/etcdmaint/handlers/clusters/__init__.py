@@ -2,5 +2,5 @@
 
 Begin with `managed_etcd.py`, which owns the tasks of one etcd. `controller.py` runs them, and `etcds.py`
 answers what the rest of the operator asks about them. The leader's task that measures is in `connection.py` and
-`cluster.py`, which build on `measuring.py`. The others are in `compaction/` and `protection/`.
+`cluster.py`, which build on `measuring.py`. The others are in `compaction/`, `protection/` and `compression/`.
 """

@@ -11,10 +11,8 @@ from collections.abc import Iterable
 from etcdmaint.api.names import Resource
 from etcdmaint.api.raw_objects import ClusterKey
 from etcdmaint.compaction.daemon import Compactors
-from etcdmaint.handlers.clusters.managed_etcd import ManagedEtcd
-from etcdmaint.handlers.clusters.measuring import MeasuringDependencies
+from etcdmaint.handlers.clusters.managed_etcd import LeaderDependencies, ManagedEtcd
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals
-from etcdmaint.handlers.protection.floods import FloodReadLimits
 from etcdmaint.handlers.runtime.controller import KindController
 from etcdmaint.handlers.runtime.dependencies import ControllerDependencies
 from etcdmaint.handlers.runtime.etcd_task import EtcdTask
@@ -40,39 +38,38 @@ class EtcdController(KindController[ManagedEtcd, EtcdTask]):
         super().__init__(deps)
         self._compactors = compactors
         self._intervals = intervals
-        self._flood_limits = FloodReadLimits()
         self._is_leaderless = False
-        self._measuring: MeasuringDependencies | None = None
+        self._leader: LeaderDependencies | None = None
         """None unless the etcds have the leader's tasks."""
         self._leader_group: asyncio.TaskGroup | None = None
         """Owns the leader's tasks."""
 
     # The leader Lease
 
-    async def lead(self, measuring: MeasuringDependencies) -> None:
+    async def lead(self, leader: LeaderDependencies) -> None:
         """Run the leader's tasks of every etcd, and tell the policies which etcds exist, until cancelled."""
-        measuring.policies.follow_clusters(self)
+        leader.measuring.policies.follow_clusters(self)
         async with asyncio.TaskGroup() as group:
             try:
                 # The tasks start from the last leader's status, which a watch that lags would not show.
                 await self.wait_for_new_list()
                 self._leader_group = group
-                self._begin_term(measuring)
+                self._begin_term(leader)
                 await asyncio.Event().wait()
             finally:
                 # Do this before the group waits for its tasks, or a watch event could start another.
                 self._end_term()
 
-    def _begin_term(self, measuring: MeasuringDependencies) -> None:
-        self._measuring = measuring
+    def _begin_term(self, leader: LeaderDependencies) -> None:
+        self._leader = leader
         for etcd in self:
-            etcd.add_leader_tasks(measuring, self._flood_limits)
+            etcd.add_leader_tasks(leader)
             self._start_tasks(etcd)
             for listener in self.listeners:  # the policies have not heard of it yet
                 listener(etcd, True)
 
     def _end_term(self) -> None:
-        self._measuring = None
+        self._leader = None
         self._leader_group = None
         self.listeners.clear()
         for etcd in self:
@@ -111,8 +108,8 @@ class EtcdController(KindController[ManagedEtcd, EtcdTask]):
             intervals=self._intervals,
             is_leaderless=lambda: self._is_leaderless,
         )
-        if self._measuring is not None:
-            etcd.add_leader_tasks(self._measuring, self._flood_limits)
+        if self._leader is not None:
+            etcd.add_leader_tasks(self._leader)
         return etcd
 
     def on_update(self, obj: Json) -> ManagedEtcd:

@@ -6,13 +6,15 @@
 | `contender` | Takes part in the election of who compacts | Every replica |
 | `floods` | Looks for floods of new objects, and brakes them | The leader |
 | `measuring` | Measures etcd for policies and metrics, and writes the status | The leader |
+| `frames` | Warns of compressed values that outlast their configuration | The leader, for an EtcdConnection |
 
-A task reads what another knows, and never waits for that. For the same reason, each task that connects has an
-`EtcdMonitor` of its own: one that hangs in a read of a Secret, or of the member list, holds up no other.
+A task reads what another knows, and never waits for that. `protection`, `contender` and `measuring` each have
+an `EtcdMonitor`, so that one which hangs in a read of a Secret or of the member list holds up no other.
 The monitors share one `Dialer`, and so normally one connection.
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass, field
 
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.compaction.daemon import Compactors
@@ -28,6 +30,16 @@ from etcdmaint.handlers.runtime.controller import AnyController, StoredObject
 from etcdmaint.handlers.runtime.etcd_task import EtcdTask
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
+
+
+@dataclass(frozen=True, slots=True)
+class LeaderDependencies:
+    """Bundles what the leader's tasks of one kind need from the term, and share with each other."""
+
+    measuring: MeasuringDependencies
+    new_frame_task: Callable[[AnyController, StoredObject], EtcdTask] | None = None
+    """Builds the task `frames`. None for a kind that has none."""
+    flood_limits: FloodReadLimits = field(default_factory=FloodReadLimits)
 
 
 class ManagedEtcd(StoredObject):
@@ -58,20 +70,21 @@ class ManagedEtcd(StoredObject):
         self.contender = ContenderTask(controller, self, self._new_monitor(), compactors)
         self.floods: FloodTask | None = None
         self.measuring: MeasuringTask | None = None
+        self.frames: EtcdTask | None = None
 
     @property
     def tasks(self) -> list[EtcdTask]:
         """The tasks that this etcd has now."""
-        tasks = self.protection, self.contender, self.measuring, self.floods
+        tasks = self.protection, self.contender, self.measuring, self.floods, self.frames
         return [each for each in tasks if each is not None]
 
-    def add_leader_tasks(self, shared: MeasuringDependencies, limits: FloodReadLimits) -> None:
+    def add_leader_tasks(self, leader: LeaderDependencies) -> None:
         """Build the leader's tasks. They start from the stored status, as another replica may have led."""
         self.floods = FloodTask(
             self._controller,
             self,
             self.protection,
-            limits,
+            leader.flood_limits,
             on_condition_changed=self._write_status_now,
         )
         task_class = ConnectionTask if self.ref.resource == ETCD_CONNECTIONS else ClusterTask
@@ -80,15 +93,18 @@ class ManagedEtcd(StoredObject):
             self,
             self._new_monitor(),
             self._compactors,
-            shared,
+            leader.measuring,
             self.protection,
             self.floods,
         )
+        if leader.new_frame_task is not None:
+            self.frames = leader.new_frame_task(self._controller, self)
 
     def drop_leader_tasks(self) -> None:
         """Forget the leader's tasks, and all that they know."""
         self.floods = None
         self.measuring = None
+        self.frames = None
 
     @property
     def is_urgent(self) -> bool:

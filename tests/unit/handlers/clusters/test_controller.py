@@ -1,10 +1,14 @@
 """The tasks of one etcd, as the Lease comes and goes. Fakes stand in for etcd and the Kubernetes API."""
 
 import asyncio
+from dataclasses import replace
+from functools import partial
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
+from etcdmaint.handlers.compression.frames import FrameTask
 from etcdmaint.kube.client import Forbidden
 from tests.unit.clock import settle
 from tests.unit.handlers.etcds import World
@@ -23,7 +27,7 @@ class Standby(World):
         return self.tasks[-1]
 
     async def lead(self):
-        return await self.start(self.connections.lead(self.measuring))
+        return await self.start(self.connections.lead(self.leader))
 
     async def steps_in_a_minute(self):
         self.protection.protector.step.reset_mock()
@@ -97,3 +101,20 @@ async def test_the_policies_of_a_term_hear_of_each_etcd_and_none_after_it(world)
     await settle()
     await world.connect(2)
     heard.assert_called_once()
+
+
+async def test_a_configuration_with_gateways_wakes_the_check_of_its_etcd_until_that_is_gone(world):
+    intervals = CompressionIntervals()
+    configurations = CompressionController(world.deps, intervals, "", ())
+    new_task = partial(FrameTask, intervals=intervals, configurations=configurations)
+    world.leader = replace(world.leader, new_frame_task=new_task)
+    await world.lead()
+    (etcd,) = world.connections
+    for name, is_woken in ("other", False), ("etcd", True):
+        metadata = {"namespace": "ns", "name": name, "uid": name}
+        spec = {"gateway": {}, "clusterRef": {"name": name}}
+        configurations.on_update({"metadata": metadata, "spec": spec})
+        assert etcd.frames.reconcile_requested.is_set() is is_woken
+    world.connections.on_delete(etcd.ref.uid)
+    await settle()
+    assert configurations.listeners == []

@@ -87,7 +87,7 @@ async def test_the_next_replica_compacts_within_two_intervals(scene, later, succ
 async def test_gaining_and_losing_the_lease_does_not_move_a_round(scene):
     await scene.replica(compactors=scene.compactors)
     await scene.write_for(450)
-    term = await scene.start(scene.controller.lead(scene.measuring))
+    term = await scene.start(scene.controller.lead(scene.leader))
     assert scene.condition()["reason"] == "WonLast"
     await scene.write_for(EVERY)
     term.cancel()
@@ -117,7 +117,7 @@ async def test_an_edit_that_no_watch_has_told_stops_the_next_round(scene, kind, 
 @pytest.mark.parametrize("interval", ["0s", "1h"])
 async def test_an_edit_counts_although_the_api_goes_away_right_after_it(scene, interval):
     await scene.replica(compactors=scene.compactors)
-    await scene.start(scene.controller.lead(scene.measuring))
+    await scene.start(scene.controller.lead(scene.leader))
     edited = scene.ask(interval, 2)
     scene.api.outages, scene.lead_to = 10**6, Unavailable("no answer")
     scene.controller.on_update(edited)

@@ -38,7 +38,9 @@ class Cluster(Scene):
         self.configurations = CompressionController(
             self.deps, CompressionIntervals(), migration_object="", control_plane_namespaces=()
         )
-        self.frames = frames.FrameController(self.deps, CompressionIntervals(), self.configurations)
+        self.frames = frames.FrameTask(
+            Mock(deps=self.deps), Mock(), CompressionIntervals(), self.configurations
+        )
 
     def for_server(self, address):
         return FakeServer(next(s for s in self.fleet.servers if s.address == address), self)
@@ -50,9 +52,8 @@ class Cluster(Scene):
     async def marked_after_a_count(self, *marked):
         for name in marked:
             self.etcd.write(markers_prefix("/registry") + name.encode(), b"")
-        it = frames.FrameState(Mock(), {})
         keys = await read_keys(self.etcd, "/registry")
-        return (await self.frames._update_markers(it, self.etcd, keys)).marked_resources
+        return (await self.frames._update_markers(self.etcd, keys)).marked_resources
 
 
 @pytest.fixture(autouse=True)
@@ -100,12 +101,9 @@ async def test_reversible_counts_the_pages_of_the_uncompressed_values(in_use, is
     for number in range(30):
         cluster.etcd.write(POD + b"%d" % number, encode(b'{"a":"%s"}' % (b"x" * 2100)))
     cluster.etcd.fill(in_use)
-    state = frames.FrameState(Mock(), {})
-    await cluster.frames._update_markers(
-        state, cluster.etcd, await read_keys(cluster.etcd, "/registry")
-    )
+    await cluster.frames._update_markers(cluster.etcd, await read_keys(cluster.etcd, "/registry"))
     condition = await frames._reversible(
-        cluster.etcd, Target(seeds=()), state.markers.uncompressed_growth_bytes
+        cluster.etcd, Target(seeds=()), cluster.frames.markers.uncompressed_growth_bytes
     )
     assert condition.status is is_reversible
 

@@ -67,9 +67,8 @@ class Gateways(Scene):
         configurations = CompressionController(
             self.deps, intervals, migration_object="", control_plane_namespaces=()
         )
-        controller = frames.FrameController(self.deps, intervals, configurations)
-        state = frames.FrameState(Mock(), {})
-        conditions = await controller._examine(state, self.etcd, Target(seeds=()))
+        task = frames.FrameTask(Mock(deps=self.deps), Mock(), intervals, configurations)
+        conditions = await task._examine(self.etcd, Target(seeds=()))
         return {kind for kind, each in conditions.items() if each.status is False}
 
     async def converge(self, spec, room=None):

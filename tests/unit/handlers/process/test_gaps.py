@@ -106,10 +106,10 @@ def test_after_a_restart_of_kopf_every_controller_lists_again(scene, leads, kind
 
     first, again = scene.lists_after(restart, leads=leads)
     assert set(first) == kinds
-    assert again == dict.fromkeys(kinds, 1) | ({"etcdconnections": 2} if leads else {})
+    assert again == dict.fromkeys(kinds, 1)
 
 
-def test_after_a_gap_in_one_watch_only_the_controllers_of_that_kind_list_again(scene):
+def test_after_a_gap_in_one_watch_only_the_controller_of_that_kind_lists_again(scene):
     async def answer(_request):
         return SimpleNamespace(ok=True, status=200)
 
@@ -119,4 +119,4 @@ def test_after_a_gap_in_one_watch_only_the_controllers_of_that_kind_list_again(s
             await guard(SimpleNamespace(url=url.with_query(query)), answer)
 
     _, again = scene.lists_after(watch_and_list)
-    assert again == {"etcdconnections": 2}
+    assert again == {"etcdconnections": 1}

@@ -4,23 +4,24 @@ import json
 import weakref
 
 from etcdmaint.handlers.runtime.object_cache import shared_copy
-from tests.unit.handlers.runtime.house import Connections, House
+from tests.unit.handlers.etcds import World
+from tests.unit.handlers.runtime.house import House
 
 
 def received(obj):
     return json.loads(json.dumps(obj))
 
 
-def test_controllers_hold_one_copy_of_a_version_and_each_keeps_its_own_version():
-    house = House()
-    other = Connections(house.deps)
+def test_the_tasks_of_an_etcd_hold_one_copy_of_its_latest_version():
+    house, controller = House(), World().connections
     first = house.put()
-    held = house.connections.on_update(received(first))
-    assert other.on_update(received(first)).obj is held.obj
+    etcd = controller.on_update(received(first))
+    held = etcd.protection.obj
+    assert controller.on_update(received(first)).contender.obj is held
 
     second = house.put(generation=2)
-    assert other.on_update(received(second)).obj == second
-    assert held.obj == first
+    assert controller.on_update(received(second)).protection.obj == second
+    assert held == first
 
 
 def test_objects_share_their_equal_keys_and_values():
@@ -35,7 +36,7 @@ def test_objects_share_their_equal_keys_and_values():
 def test_an_object_that_no_controller_holds_is_freed():
     house = House()
     obj = house.put("held-by-no-other-test")
-    held = weakref.ref(house.connections.on_update(obj).obj)
+    held = weakref.ref(house.connections.on_update(obj))
     house.connections.on_delete(obj["metadata"]["uid"])
     assert held() is None
 
