@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
-from etcdmaint.cli.compaction.meter import CompactionMeter
-from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import PutOp
+from etcdmaint.protection.requested_compaction.meter import CompactionMeter
+from etcdmaint.protection.requested_compaction.stepping import compact_until_now
 from tests.controlplane import scale
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import compactions, connect, rpcs

@@ -10,4 +10,5 @@ round in each interval. The package knows etcd and time, and neither Kubernetes 
 - Do the pages that a compaction copies fit, and for how many revisions? `steps/decision.py`, for every caller.
 - How is a compaction that does not fit divided into steps? `steps/stepped.py`.
 - When is etcd compacted before the interval is over? `protection/early_compaction/`.
+- How does a command compact without filling etcd? `protection/requested_compaction/`.
 """

@@ -18,7 +18,6 @@ from types import SimpleNamespace
 from unittest import mock
 
 from etcdmaint import operator
-from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.cli.connect.objects import NAME, NAMESPACE
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.election import COMPACT_REV_KEY
@@ -30,6 +29,7 @@ from etcdmaint.handlers.process import kopf_loop
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.keyspace import Keyspace
 from etcdmaint.kube.leases import LeaseTiming
+from etcdmaint.protection.requested_compaction.stepping import compact_until_now
 from etcdmaint.rollout.migration.by_api import defrag_manifest
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
@@ -443,7 +443,7 @@ class VirtualStage(logging.Handler):
 
         try:
             with mock.patch(
-                "etcdmaint.cli.compaction.meter.CompactionMeter.read_neighbor_values",
+                "etcdmaint.protection.requested_compaction.meter.CompactionMeter.read_neighbor_values",
                 nothing_is_copied,
             ):
                 async with asyncio.timeout(900):

@@ -6,12 +6,12 @@ from dataclasses import dataclass, replace
 from types import SimpleNamespace
 from unittest.mock import Mock
 
-from etcdmaint.cli.compaction import prediction, stepping
-from etcdmaint.cli.compaction.meter import CompactionMeter
 from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.compaction.compactor import Compactor
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.protection.requested_compaction import prediction, stepping
+from etcdmaint.protection.requested_compaction.meter import CompactionMeter
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCluster
 from tests.unit.protection.parts import ROOMY
@@ -66,7 +66,9 @@ class Stage(Protected):
         monkeypatch.setattr(CompactionMeter, "read_neighbor_values", self._answer("values"))
         monkeypatch.setattr(stepping, "SystemClock", lambda: self)
         monkeypatch.setattr(prediction, "SystemClock", lambda: self)
-        monkeypatch.setattr("etcdmaint.cli.compaction.meter.SystemClock", lambda: self)
+        monkeypatch.setattr(
+            "etcdmaint.protection.requested_compaction.meter.SystemClock", lambda: self
+        )
         if situation.nospace:
             self.fill()
 

@@ -7,8 +7,6 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.cli.compaction.compacting import compact_by_election
-from etcdmaint.cli.compaction.prediction import obstacle_to_compact
-from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.backups import (
@@ -20,6 +18,8 @@ from etcdmaint.health.backups import (
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.readiness import AllowedActions
+from etcdmaint.protection.requested_compaction.prediction import obstacle_to_compact
+from etcdmaint.protection.requested_compaction.stepping import compact_until_now
 from tests.unit.compaction.situations import INTERVAL, Situation, Stage
 from tests.unit.defrag.interference import SceneCluster
 from tests.unit.defrag.pretended import MIB, QUOTA, now, timeless

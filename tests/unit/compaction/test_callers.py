@@ -5,15 +5,16 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.cli.compaction.compacting import compact_by_election, rehearse_round
-from etcdmaint.cli.compaction.disk_check import DiskCheck
-from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.cli.diagnosis import command_checks
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.handlers.compaction.compactors import CompactionRequest
 from etcdmaint.protection.dependencies import rescue_dependencies
 from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.readiness import AllowedActions
+from etcdmaint.protection.requested_compaction.stepping import compact_until_now
+from etcdmaint.protection.rescue.disk_check import DiskCheck
 from etcdmaint.protection.service import ProtectionService
 from tests.unit.compaction.situations import FILLS, INTERVAL, STATES, UNCHECKED, Stage
 from tests.unit.defrag.pretended import timeless
@@ -88,7 +89,7 @@ async def automatic_rescue(stage):
 async def check_of_rescue(stage):
     await stage.grow()
     stage.said.append(
-        await DiskCheck(stage.target, 5.0).why_copies_may_not_fit(await stage.connect())
+        await DiskCheck(stage.target, 5.0, TERMINAL).why_copies_may_not_fit(await stage.connect())
     )
 
 

@@ -5,10 +5,11 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.compaction.disk_check import DiskCheck
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.readiness import AllowedActions
+from etcdmaint.protection.rescue.disk_check import DiskCheck
 from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, timeless
 from tests.unit.protection.protected import Protected
@@ -58,6 +59,6 @@ def test_a_command_is_refused_unless_its_copies_are_known_to_fit(
 
     async def main():
         target = replace(scene.target, volume_size=QUOTA + 1024 * MIB)
-        return await DiskCheck(target, 5).why_copies_may_not_fit(await scene.connect())
+        return await DiskCheck(target, 5, TERMINAL).why_copies_may_not_fit(await scene.connect())
 
     assert ("A full disk stops the member" in timeless(main())) == is_refused

@@ -18,7 +18,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from etcdmaint.cli.compaction.disk_check import DiskCheck
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.stepped import (
     needs_no_steps,
@@ -28,6 +27,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes
 from etcdmaint.keyspace import Keyspace
+from etcdmaint.protection.rescue.disk_check import DiskCheck
 from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND
 from etcdmaint.storage.room.adjacent_values import AdjacentValues
 from etcdmaint.storage.room.quota_usage import quota_usage
@@ -63,7 +63,9 @@ class CompactionMeter:
         self._cluster = cluster
         self._keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
         self.sampler = ValueSizeSampler(SystemClock())
-        self._disks = DiskCheck(connection.target, connection.command_timeout, revision)
+        self._disks = DiskCheck(
+            connection.target, connection.command_timeout, connection.reporter, revision
+        )
         self._quota = connection.target.quota_bytes
         self.last_usage = QuotaUsage()
         """The last result of `usage`, without the values. A refusal takes its advice from this."""

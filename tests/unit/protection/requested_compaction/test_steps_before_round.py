@@ -7,12 +7,12 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.compaction.compacting import compact_by_election, rehearse_round
-from etcdmaint.cli.compaction.meter import CompactionMeter
-from etcdmaint.cli.compaction.stepping import compact_until_now
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.health.consistency import MembersDiffer
+from etcdmaint.protection.requested_compaction.meter import CompactionMeter
+from etcdmaint.protection.requested_compaction.stepping import compact_until_now
 from etcdmaint.storage.room.value_sizes import ValueSizeSampler
 from tests.unit.compaction.situations import FILLS, INTERVAL, SMALL, STATES, Stage
 from tests.unit.defrag.pretended import MIB, QUOTA, Fault, timeless

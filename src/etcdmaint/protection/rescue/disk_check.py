@@ -18,7 +18,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from etcdmaint.cli.progress import show_activity
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.decision import CompactionSpace, allowed_compaction
 from etcdmaint.compaction.steps.stepped import read_voter_history
@@ -26,6 +25,7 @@ from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.backups import BackupState, backup_state
 from etcdmaint.health.observation import ClusterStatus
@@ -61,11 +61,13 @@ class DiskCheck:
         self,
         target: Target,
         timeout: float,
+        reporter: Reporter,
         revision: int = 0,
         find_neighbors: Callable[[], Awaitable[ValueSizes]] | None = None,
     ) -> None:
         self._target = target
         self._timeout = timeout
+        self._reporter = reporter
         self._revision = revision
         self._find_neighbors = find_neighbors
         self.live_data = LiveDataMeter(SystemClock(), timeout)
@@ -163,7 +165,7 @@ class DiskCheck:
         """Read all live values at the first successful call, and return that result from then on."""
         if self._live_data is not None and self._live_data.values is not None:
             return self._live_data
-        with show_activity("measuring what a compaction copies"):
+        with self._reporter.show_activity("measuring what a compaction copies"):
             member, _ = await ask_any_voter(
                 cluster, lambda voter: voter.status(timeout=self._timeout)
             )

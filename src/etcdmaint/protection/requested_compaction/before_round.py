@@ -14,11 +14,6 @@ import asyncio
 from contextlib import suppress
 from typing import Final
 
-from etcdmaint.cli.compaction.disk_guard import DiskGuard
-from etcdmaint.cli.compaction.meter import UNCHECKED_WARNING
-from etcdmaint.cli.compaction.refusal import BACKUP_RUNS, NO_ROOM, CompactionRefused, rescue_command
-from etcdmaint.cli.compaction.stepping import RETRY_SECONDS, warn_of_slow_steps
-from etcdmaint.cli.compaction.write_watch import FillsTooFast, WriteWatchingMeter
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.compaction.steps.decision import CompactionAllowance, LimitedBy
 from etcdmaint.compaction.steps.stepped import (
@@ -28,6 +23,16 @@ from etcdmaint.compaction.steps.stepped import (
 from etcdmaint.errors import EtcdmaintError, NoDiskSpace
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health.consistency import MembersDiffer, require_same_data
+from etcdmaint.protection.requested_compaction.disk_guard import DiskGuard
+from etcdmaint.protection.requested_compaction.meter import UNCHECKED_WARNING
+from etcdmaint.protection.requested_compaction.refusal import (
+    BACKUP_RUNS,
+    NO_ROOM,
+    CompactionRefused,
+    rescue_command,
+)
+from etcdmaint.protection.requested_compaction.stepping import RETRY_SECONDS, warn_of_slow_steps
+from etcdmaint.protection.requested_compaction.write_watch import FillsTooFast, WriteWatchingMeter
 from etcdmaint.quantities import format_count
 from etcdmaint.storage.scan import MAX_FAILURES, TRANSIENT_ERRORS
 lazy from etcdmaint.etcd.command_connection import CommandConnection

@@ -13,12 +13,6 @@ space is freed. `SteppedCompaction` therefore compacts only a few revisions at a
 from contextlib import suppress
 from typing import Final
 
-from etcdmaint.cli.compaction.disk_guard import DiskGuard
-from etcdmaint.cli.compaction.meter import (
-    POLL_SECONDS,
-    CompactionMeter,
-)
-from etcdmaint.cli.compaction.refusal import NO_ROOM, CompactionRefused, rescue_command
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.stepped import (
     NoStepFits,
@@ -30,6 +24,16 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.health.consistency import require_same_data
 from etcdmaint.health.room.fit import QuotaUsage
+from etcdmaint.protection.requested_compaction.disk_guard import DiskGuard
+from etcdmaint.protection.requested_compaction.meter import (
+    POLL_SECONDS,
+    CompactionMeter,
+)
+from etcdmaint.protection.requested_compaction.refusal import (
+    NO_ROOM,
+    CompactionRefused,
+    rescue_command,
+)
 from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND
 from etcdmaint.storage.scan import MAX_FAILURES, TRANSIENT_ERRORS

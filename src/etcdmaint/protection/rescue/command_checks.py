@@ -4,18 +4,17 @@ History cannot be brought back, so each of these refuses the rescue beforehand: 
 could fill, live data that would keep NOSPACE armed, and a member without the memory to defragment.
 """
 
+from collections.abc import Sequence
 from contextlib import suppress
 from fractions import Fraction
 from functools import partial
 
-from etcdmaint.cli.compaction.disk_check import DiskCheck
-from etcdmaint.cli.progress import show_activity
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import RunOutcome, RunOver
-from etcdmaint.diagnosis.analysis.quotas import DbSizesAndQuotas
 from etcdmaint.errors import NoDiskSpace, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.target import Target
 from etcdmaint.health.observation import ClusterStatus
 from etcdmaint.health.room.batches import Batches
@@ -26,6 +25,7 @@ from etcdmaint.health.room.defrag_memory import (
 )
 from etcdmaint.health.room.members import read_members
 from etcdmaint.keyspace import Keyspace
+from etcdmaint.protection.rescue.disk_check import DiskCheck
 from etcdmaint.protection.rescue.memory import why_memory_may_run_out
 from etcdmaint.quantities import format_size
 
@@ -33,7 +33,7 @@ from etcdmaint.quantities import format_size
 class StaysFull(RunOver):
     """The live data alone would keep NOSPACE armed. `files` has each voter's size after a rescue, and quota."""
 
-    def __init__(self, message: str, files: DbSizesAndQuotas) -> None:
+    def __init__(self, message: str, files: Sequence[tuple[int, int]]) -> None:
         super().__init__(RunOutcome.ALARM_LEFT, "AlarmArmed", message)
         self.files = files
 
@@ -41,14 +41,17 @@ class StaysFull(RunOver):
 class RescueChecks:
     """The checks of one command."""
 
-    def __init__(self, target: Target, timeout: float, *, without_alarm: bool) -> None:
+    def __init__(
+        self, target: Target, timeout: float, reporter: Reporter, *, without_alarm: bool
+    ) -> None:
         self.warnings: tuple[str, ...] = ()
         """What `require_room` could not check."""
         self._target = target
         self._timeout = timeout
+        self._reporter = reporter
         self._without_alarm = without_alarm
         self._keyspace = Keyspace(target.kubernetes_prefix.encode())
-        self._disks = DiskCheck(target, timeout)
+        self._disks = DiskCheck(target, timeout, reporter)
         self._live_data = self._disks.live_data
         self._is_live_data_checked = False
 
@@ -68,7 +71,7 @@ class RescueChecks:
             return
         members = await read_members(cluster, self._timeout)
         member, _ = await ask_any_voter(cluster, lambda voter: voter.status(timeout=self._timeout))
-        with show_activity("measuring the live data"):
+        with self._reporter.show_activity("measuring the live data"):
             # An etcd that is too slow to be measured must not stay full for that.
             with suppress(RPCTimeout, PermissionDenied):
                 await self._require_quota(member, members, max_quota_share)

@@ -11,13 +11,13 @@ import math
 from contextlib import suppress
 from typing import Final
 
-from etcdmaint.cli.compaction.meter import POLL_SECONDS, CompactionMeter
 from etcdmaint.compaction.steps.stepped import (
     needs_no_steps,
 )
 from etcdmaint.defrag.locking.lock import ClusterLockObserver
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, copied_by_compaction
+from etcdmaint.protection.requested_compaction.meter import POLL_SECONDS, CompactionMeter
 from etcdmaint.storage.room.adjacent_values import AdjacentValues
 
 # The share of the free quota that other clients may fill while `compact` takes steps or measures

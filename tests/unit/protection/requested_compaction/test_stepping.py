@@ -4,10 +4,10 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.compaction import stepping
 from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
 from etcdmaint.etcd.target import Target
+from etcdmaint.protection.requested_compaction import stepping
 from etcdmaint.storage.scan import MAX_FAILURES
 from tests.unit.clock import FakeClock
 from tests.unit.storage.fake_etcd import FakeEtcd

@@ -5,11 +5,6 @@ steps. It refuses if not even one revision has room. This file plans the first s
 nothing.
 """
 
-from etcdmaint.cli.compaction.disk_guard import DiskGuard
-from etcdmaint.cli.compaction.meter import (
-    CompactionMeter,
-)
-from etcdmaint.cli.compaction.refusal import rescue_command
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.compaction.steps.decision import LimitedBy
@@ -17,6 +12,11 @@ from etcdmaint.compaction.steps.stepped import (
     SteppedCompaction,
 )
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.protection.requested_compaction.disk_guard import DiskGuard
+from etcdmaint.protection.requested_compaction.meter import (
+    CompactionMeter,
+)
+from etcdmaint.protection.requested_compaction.refusal import rescue_command
 from etcdmaint.storage.sampling.live_sample import LiveSample
 lazy from etcdmaint.etcd.command_connection import CommandConnection
 

@@ -9,11 +9,6 @@ check.
 from contextlib import suppress
 from functools import partial
 
-from etcdmaint.cli.compaction.disk_check import DiskCheck
-from etcdmaint.cli.compaction.meter import (
-    CompactionMeter,
-)
-from etcdmaint.cli.compaction.refusal import CompactionRefused
 from etcdmaint.compaction.steps.step_size import net_deleted_keys
 from etcdmaint.compaction.steps.stepped import (
     read_voter_history,
@@ -21,6 +16,11 @@ from etcdmaint.compaction.steps.stepped import (
 from etcdmaint.errors import NoDiskSpace, RevisionCompacted
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.room.fit import ValueSizes
+from etcdmaint.protection.requested_compaction.meter import (
+    CompactionMeter,
+)
+from etcdmaint.protection.requested_compaction.refusal import CompactionRefused
+from etcdmaint.protection.rescue.disk_check import DiskCheck
 from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND
 lazy from etcdmaint.etcd.command_connection import CommandConnection
 
@@ -40,7 +40,11 @@ class DiskGuard:
         meter = CompactionMeter(connection, cluster, revision, bytes_per_second=bytes_per_second)
         find_neighbors = partial(self._find_neighbors, meter, revision)
         self._check = DiskCheck(
-            connection.target, connection.command_timeout, revision, find_neighbors
+            connection.target,
+            connection.command_timeout,
+            connection.reporter,
+            revision,
+            find_neighbors,
         )
 
     async def require_room(self, *, in_steps: bool = True) -> None:
