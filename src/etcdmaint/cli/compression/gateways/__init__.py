@@ -1,6 +1,5 @@
 """The parts of the `gateway` commands.
 
 `gateway status` reads `operator_report.py` and `stored_values.py` into the result of
-`status_result.py`. `stopping.py` takes resources out of the gateways' policy, for `gateway
-disable`.
+`status_result.py`.
 """

@@ -1,4 +1,5 @@
 """What the `compression` commands do about stored objects that do not follow a new policy yet.
 
-`watch.py` talks to the operator, and `object_writer.py` writes the objects of one resource.
+Begin with `follower.py`. It talks to the operator through `watch.py`, and writes through `rewriter.py`, which
+has one writer of `object_writer.py` for each resource.
 """

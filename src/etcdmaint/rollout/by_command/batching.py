@@ -1,18 +1,16 @@
 """Makes room in etcd's quota for a command that rewrites many values, and forecasts the batches.
 
 A rewrite leaves the old revision of each value in etcd's file. If not all values fit at once, they are written
-in *batches*, with a compaction and perhaps a defragmentation between them. `rewriting`, `migration`, `plan` and
-`consent` call this file.
+in *batches*, with a compaction and perhaps a defragmentation between them.
 """
 
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from functools import partial
 
-from etcdmaint.cli import console
-from etcdmaint.cli.source.scanning import show_scan_progress
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.stepped import read_voter_history
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room.fit import QuotaUsage
 from etcdmaint.quantities import format_count, rough_duration
@@ -40,19 +38,27 @@ def room_maker(
     """
 
     async def compact() -> None:
-        console.print_note(
+        connection.reporter.print_note(
             "the next batch needs room: waiting for a compaction, which may take many steps"
         )
         await compact_until_now(connection, history, bytes_per_second=scope.bytes_per_second)
 
-    announce = partial(print_forecast, history=history, defragments=defragment is not None)
-    return RoomMaker(compact, defragment, partial(_feed, etcd), announce, _print_time_left)
+    announce = partial(
+        print_forecast, connection.reporter, history=history, defragments=defragment is not None
+    )
+    return RoomMaker(
+        compact,
+        defragment,
+        partial(_feed, etcd),
+        announce,
+        partial(_print_time_left, connection.reporter),
+    )
 
 
-def _print_time_left(batches: int, seconds: float) -> None:
+def _print_time_left(reporter: Reporter, batches: int, seconds: float) -> None:
     if seconds >= 120:
         seconds = 60 * round(seconds / 60)
-    console.print_note(
+    reporter.print_note(
         f"about {format_count(batches, 'batch is', 'batches are')} left. At the pace so far, the writing ends "
         f"in about {rough_duration(seconds)}"
     )
@@ -74,12 +80,14 @@ async def measure_for_forecast(
     return usage
 
 
-def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragments: bool) -> None:
+def print_forecast(
+    reporter: Reporter, work: Worklist, usage: QuotaUsage, history: float, *, defragments: bool
+) -> None:
     """Print how many batches the rewrite takes. Print nothing if all fits at once."""
     if work.fits_at_once(usage):
         return
     if not work.has_exact_sizes:
-        console.print_note(
+        reporter.print_note(
             "this may take several batches. Without the keys of encrypted values, their number is not known"
         )
         return
@@ -101,11 +109,11 @@ def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragm
                 f". With defragmentations, it takes about {batches}. For that, interrupt it after a "
                 "compaction, run `etcdmaint defrag --all`, and run it again"
             )
-    console.print_note(text)
+    reporter.print_note(text)
 
 
 async def _feed(
     etcd: ClusterScan, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
 ) -> None:
-    async with show_scan_progress(progress, "measuring what a compaction copies: "):
+    async with etcd.show_progress(progress, "measuring what a compaction copies: "):
         await etcd.feed(progress, take)

@@ -11,29 +11,28 @@ direct edit. So we:
 
 from functools import partial
 
-import click
-
-from etcdmaint.cli.compression.rewriting import (
-    gateway_policy,
-)
-from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.errors import CommandFailed
 from etcdmaint.quantities import format_list
 from etcdmaint.storage.scan_options import ScanOptions
 lazy from etcdmaint.api.custom_resources.compression import StorageCompressionStatus
+lazy from etcdmaint.kube.command_connection import KubeCommandConnection
 lazy from etcdmaint.rollout.by_command.compression_object import REQUEST_TIMEOUT, describe_other
 lazy from etcdmaint.rollout.by_command.gateways.gateway_object import (
     GatewayObject,
     convergence_condition,
 )
+lazy from etcdmaint.rollout.by_command.rewriting import (
+    gateway_policy,
+)
 lazy from etcdmaint.storage.frames.gateway_keys import read_keys, stop_compressing
 
 
 async def stop_gateways(
-    connection: ConnectionOptions, names: list[str], scope: ScanOptions
+    connection: KubeCommandConnection, names: list[str], scope: ScanOptions
 ) -> None:
     """Take the resources out of the gateways' policy in etcd.
 
-    Raises ClickException if another object controls the gateways, because that would bring the
+    Raises CommandFailed if another object controls the gateways, because that would bring the
     resources back.
     """
     prefix = scope.keyspace.root.decode()
@@ -61,7 +60,7 @@ async def stop_gateways(
             if not still_active:
                 return
             if other_object := await gateway_object.other_in_control(own_object):
-                raise click.ClickException(
+                raise CommandFailed(
                     f"the policy in etcd still compresses {still_active}, "
                     f"and {describe_other(other_object)}"
                 )
@@ -72,7 +71,7 @@ async def stop_gateways(
 def _has_operator_decided(names: list[str], status: StorageCompressionStatus) -> bool:
     """Whether the operator has taken the resources out of the policy, or has declined to for lack of room.
 
-    Raises ClickException if the object is invalid, because waiting cannot help then.
+    Raises CommandFailed if the object is invalid, because waiting cannot help then.
     """
     # Gateways test the compression of every resource in their policy, so `verified` lists them all.
     resources_in_policy = () if status.gateways is None else status.gateways.verified
@@ -80,7 +79,7 @@ def _has_operator_decided(names: list[str], status: StorageCompressionStatus) ->
         return True
     condition = convergence_condition(status)
     if condition.get("reason") == "InvalidSpec":
-        raise click.ClickException(
+        raise CommandFailed(
             f"correct the StorageCompressionConfiguration first: {condition['message']}"
         )
     # NoRoom means that the operator keeps compressing, because it doubts that the uncompressed

@@ -15,18 +15,12 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 
-import click
-
-from etcdmaint.cli import console
-from etcdmaint.cli.compression.rewrite_result import BARE, RewriteResult
-from etcdmaint.cli.options import DURATION
-from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import show_scan_progress
 from etcdmaint.errors import EncryptionKeyMissing, EtcdError, InvalidInput
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.keyspace import Keyspace
+from etcdmaint.rollout.by_command.rewrite_outcome import BARE, RewriteOutcome
 from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND
 from etcdmaint.storage.scan_options import ScanOptions
-lazy from etcdmaint.cli.compression.batching import room_maker
 lazy from etcdmaint.clock import SystemClock
 lazy from etcdmaint.compression.encryption.chain import ResourceChain
 lazy from etcdmaint.compression.gateway_policy import (
@@ -36,27 +30,20 @@ lazy from etcdmaint.compression.gateway_policy import (
 )
 lazy from etcdmaint.defrag.locking.scanning import reading_cluster
 lazy from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
+lazy from etcdmaint.etcd.command_connection import CommandConnection
 lazy from etcdmaint.etcd.types import Compare
+lazy from etcdmaint.rollout.by_command.batching import room_maker
 lazy from etcdmaint.rollout.rewrite.in_etcd import RewriteGoal, RewritePass, Rewriter
 lazy from etcdmaint.storage.frames.count import FrameCount
 lazy from etcdmaint.storage.frames.gateway_keys import note_rewrite, read_keys
 lazy from etcdmaint.storage.reading import ClusterScan
 lazy from etcdmaint.storage.scan import ScanProgress
 
-HISTORY_SECONDS = 300.0
-"""The history that a compaction keeps by default: as much as API servers promise their watchers."""
 _MAX_PASSES = 5
-
-with_history = click.option(
-    "--history",
-    type=DURATION,
-    default=f"{HISTORY_SECONDS:g}s",
-    help="How much history to keep whenever old revisions are compacted. Each compaction waits that long.",
-)
 
 
 async def rewrite_all(
-    connection: ConnectionOptions,
+    connection: CommandConnection,
     scope: ScanOptions,
     form: str,
     *,
@@ -64,7 +51,7 @@ async def rewrite_all(
     history: float,
     defragment: Callable[[], Awaitable[object]] | None,
     first_pass: RewritePass | None,
-) -> RewriteResult:
+) -> RewriteOutcome:
     """Rewrite until a pass finds nothing left to write, five times at most. Raises EtcdError.
 
     With `encrypted`, or with keys in `scope`, also look for compressed values inside encrypted ones. Only API
@@ -94,7 +81,7 @@ async def rewrite_all(
             else:
                 this_pass = await find_values(scope, etcd, form, encrypted=encrypted)
             progress_text = partial(_progress_text, this_pass, len(this_pass.worklist.values))
-            async with console.ProgressLine(progress_text).shown():
+            async with connection.reporter.show_progress(progress_text):
                 await rewriter.write(this_pass, room_callbacks)
             report = this_pass.report
             del this_pass, progress_text  # Free the list of values before the next scan.
@@ -104,8 +91,8 @@ async def rewrite_all(
             found_nothing = not (report.changed or report.written)
             if found_nothing:
                 break
-        await request_audit(etcd.cluster, scope, has_written=bool(written))
-    return RewriteResult(
+        await request_audit(etcd.cluster, scope, connection.reporter, has_written=bool(written))
+    return RewriteOutcome(
         form=form,
         written=written,
         damaged=report.damaged,
@@ -125,7 +112,7 @@ async def find_values(
     if encrypted or scope.chain:
         goal = replace(goal, chain_for=partial(_encryption_keys_for, scope))
     progress = ScanProgress(scope.below_prefix.key_ranges)
-    async with show_scan_progress(progress):
+    async with etcd.show_progress(progress):
         return await RewritePass.scan(etcd.scanner, progress, goal)
 
 
@@ -135,7 +122,9 @@ def _progress_text(rewrite_pass: RewritePass, total: int) -> str:
     return f"{text}; waiting for {waiting_for}" if waiting_for else text
 
 
-async def request_audit(cluster: ClusterClient, scope: ScanOptions, *, has_written: bool) -> None:
+async def request_audit(
+    cluster: ClusterClient, scope: ScanOptions, reporter: Reporter, *, has_written: bool
+) -> None:
     """Note in etcd that a rewrite has ended, so that the operator checks the stored values again.
 
     The operator calls that check an audit, and shows its result in the status. A failure here is
@@ -148,7 +137,7 @@ async def request_audit(cluster: ClusterClient, scope: ScanOptions, *, has_writt
         if has_written or (await read_keys(cluster, prefix)).stored:
             await note_rewrite(cluster, prefix)
     except EtcdError as error:
-        console.print_note(f"the operator shows the result only after its next audit: {error}")
+        reporter.print_note(f"the operator shows the result only after its next audit: {error}")
 
 
 async def count_frames(scope: ScanOptions, etcd: ClusterScan) -> FrameCount:
@@ -157,7 +146,7 @@ async def count_frames(scope: ScanOptions, etcd: ClusterScan) -> FrameCount:
         scope.keyspace, partial(_encryption_keys_for, scope) if scope.chain else None
     )
     progress = ScanProgress(scope.below_prefix.key_ranges)
-    async with show_scan_progress(progress):
+    async with etcd.show_progress(progress):
         await etcd.feed(progress, count.add)
     return count
 
@@ -209,7 +198,7 @@ async def _rewrite_goal(scope: ScanOptions, cluster: ClusterClient, form: str) -
 
 
 def rewrite_scan_options(
-    connection: ConnectionOptions, resource: tuple[str, str], *others: tuple[str, str]
+    connection: CommandConnection, resource: tuple[str, str], *others: tuple[str, str]
 ) -> ScanOptions:
     """Return a scope of only these resources, with the default read rate of `storage rewrite`."""
     keyspace = Keyspace(connection.target.kubernetes_prefix.encode())

@@ -18,8 +18,6 @@ from etcdmaint.api.custom_resources.compression import (
     MigrationStatus,
 )
 from etcdmaint.api.names import Resource
-from etcdmaint.cli import console
-from etcdmaint.cli.compression.batching import room_maker
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.stepped import read_voter_history
 from etcdmaint.defrag.locking.scanning import reading_cluster
@@ -27,6 +25,7 @@ from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room.fit import QuotaUsage
 from etcdmaint.kube.api_servers.gateway_routes import served_resource
 from etcdmaint.quantities import format_count, format_list
+from etcdmaint.rollout.by_command.batching import room_maker
 from etcdmaint.rollout.by_command.control_plane import ControlPlane
 from etcdmaint.rollout.by_command.defragment import defragment_members
 from etcdmaint.rollout.by_command.migration.object_writer import LeftObjects, ObjectWriter
@@ -96,7 +95,7 @@ class ResourceRewriter:
             worklist=worklist,
         )
         what = f"{format_count(len(worklist.values), 'object')} of {format_list(served)}"
-        console.print_note(f"migrating {what} in batches")
+        self._plane.reporter.print_note(f"migrating {what} in batches")
         async with reading_cluster(plane.connection, plane.scope) as etcd:
             objects = {
                 name: ObjectWriter(plane, etcd, resource, accept_changes=self._accept_changes)
@@ -110,12 +109,12 @@ class ResourceRewriter:
             room_callbacks = room_maker(
                 plane.connection, plane.scope, etcd, self._history_seconds, defragment
             )
-            line = console.ProgressLine(
+            progress = plane.reporter.show_progress(
                 lambda: f"{sum(each.processed for each in objects.values())} of {what}"
             )
             uncompacted_revisions = (await read_voter_history(etcd.cluster)).uncompacted_revisions
             try:
-                async with line.shown():
+                async with progress:
                     await BatchedRewrite(
                         worklist=worklist,
                         measure=writer.wait_and_measure,
@@ -141,7 +140,9 @@ class ResourceRewriter:
             if resource := await served_resource(self._plane.api, *group_and_plural(name)):
                 served[name] = resource
                 continue
-            console.print_note(f"the API server serves no {name}: its values stay as they are")
+            self._plane.reporter.print_note(
+                f"the API server serves no {name}: its values stay as they are"
+            )
             rows = await self._plane.plan(
                 self._watch.policy,
                 maybe_compressed=status.compressed,
@@ -207,7 +208,7 @@ class _Writer:
             except ClusterNotHealthy as error:
                 if last_message != str(error):
                     last_message = str(error)
-                    console.print_note(f"waiting: {error}")
+                    self._plane.reporter.print_note(f"waiting: {error}")
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def write(self, values: Sequence[PendingValue]) -> UnwrittenValues:

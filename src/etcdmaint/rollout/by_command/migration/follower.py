@@ -16,18 +16,16 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
-import click
-
 from etcdmaint.api.custom_resources.compression import (
     MigrationStatus,
 )
-from etcdmaint.cli import console
-from etcdmaint.cli.compression.migration.rewriter import OperatorResumed, ResourceRewriter
-from etcdmaint.cli.compression.rewriting import request_audit
+from etcdmaint.errors import CommandFailed
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.by_command.control_plane import ControlPlane
+from etcdmaint.rollout.by_command.migration.rewriter import OperatorResumed, ResourceRewriter
 from etcdmaint.rollout.by_command.migration.watch import MigrationWatch
+from etcdmaint.rollout.by_command.rewriting import request_audit
 from etcdmaint.rollout.by_command.unfinished import UnfinishedMark
 from etcdmaint.rollout.plan import EVENTS, group_and_plural
 from etcdmaint.rollout.reconcile.actions import Actor
@@ -60,21 +58,21 @@ class MigrationFollower:
         self._already_tried = set[tuple[int | None, str]]()
 
     async def follow(self) -> None:
-        """Return when all is migrated, compacted and defragmented. Raises ClickException otherwise."""
+        """Return when all is migrated, compacted and defragmented. Raises CommandFailed otherwise."""
         await self.follow_to_end()
         self.require_complete()
 
     def require_complete(self) -> None:
-        """Raise ClickException if any object was not rewritten."""
+        """Raise CommandFailed if any object was not rewritten."""
         if unwritten := self._rewriter.unwritten:
             counts = format_list(f"{name} ({each.count})" for name, each in unwritten.items())
-            raise click.ClickException(
+            raise CommandFailed(
                 f"the migration is not complete. These objects were not rewritten: {counts}. Remove the "
                 "causes that are listed above, and run this again"
             )
 
     async def follow_to_end(self) -> None:
-        """Migrate all that can be, and list the objects that are left. Raises ClickException."""
+        """Migrate all that can be, and list the objects that are left. Raises CommandFailed."""
         try:
             status = await self._follow_operator()
             await self._migrate_missed_values(status)
@@ -118,7 +116,7 @@ class MigrationFollower:
                     await self._migrate_pending(status)
                 case _:
                     # An administrator has to act, and the message says what to repair.
-                    raise click.ClickException(status.message)
+                    raise CommandFailed(status.message)
 
     async def _migrate_pending(self, status: MigrationStatus) -> None:
         """Migrate the first pending resource, and hand back to the operator.
@@ -131,7 +129,7 @@ class MigrationFollower:
             each for each in status.pending if (status.revision, each) not in self._already_tried
         ]
         if name in untried:
-            console.print_note(
+            self._plane.reporter.print_note(
                 f"the operator cannot migrate {name} ({_explain_reason(status.reason)})"
             )
             names = [name]
@@ -167,7 +165,7 @@ class MigrationFollower:
         for names in self._group_by_shrinking(missed):
             await self._rewriter.rewrite(names, status, settled_after_revision=None)
         async with await plane.connection.open() as cluster:
-            await request_audit(cluster, plane.scope, has_written=True)
+            await request_audit(cluster, plane.scope, plane.reporter, has_written=True)
         await self._compact()
         await unfinished.remove()
 

@@ -15,11 +15,11 @@ from etcdmaint.api.custom_resources.compression import (
     StorageCompressionStatus,
 )
 from etcdmaint.cli import console
-from etcdmaint.cli.compression.batching import measure_for_forecast, print_forecast
 from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.health.room.fit import has_room
 from etcdmaint.quantities import format_list, format_size
+from etcdmaint.rollout.by_command.batching import measure_for_forecast, print_forecast
 from etcdmaint.rollout.by_command.control_plane import ControlPlane
 from etcdmaint.rollout.migration.room import fits_condition
 from etcdmaint.rollout.plan import (
@@ -75,7 +75,7 @@ async def _show_batches(plane: ControlPlane, worklist: Worklist, history_seconds
         usage = await measure_for_forecast(plane.connection, plane.scope, etcd, worklist)
     # If all fits, the operator uses StorageVersionMigrations, which need no batches.
     if not has_room(usage, worklist.new_bytes(0, len(worklist.values)), len(worklist.values)):
-        print_forecast(worklist, usage, history_seconds, defragments=True)
+        print_forecast(plane.reporter, worklist, usage, history_seconds, defragments=True)
 
 
 async def _check_growth(plane: ControlPlane, rows: Sequence[ResourcePlan], *, force: bool) -> None:
