@@ -3,6 +3,7 @@
 Begin with `control_plane.py`, which has the checks and the scan before a change. Both groups of commands edit
 the StorageCompressionConfiguration through `compression_object.py`.
 
+- What would compression save? `estimate/`.
 - Which spec do `compression enable` and `disable` write? `spec_edits.py`.
 - How are stored objects rewritten through the API server? `migration/`.
 - And directly in etcd? `rewriting.py`. `batching.py` makes room for both.

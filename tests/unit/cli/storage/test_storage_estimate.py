@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from etcdmaint.cli.commands import storage_estimate
 from etcdmaint.cli.reporter import TERMINAL
-from etcdmaint.cli.storage.estimate import scan as estimate_scan
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, MemberStatus
 from etcdmaint.storage.reading import ClusterScan
@@ -62,7 +62,7 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> Cluster:
             TERMINAL,
         )
 
-    monkeypatch.setattr(estimate_scan, "open_scan", opened)
+    monkeypatch.setattr(storage_estimate, "open_scan", opened)
     return cluster
 
 

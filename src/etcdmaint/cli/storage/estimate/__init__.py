@@ -1,4 +1,4 @@
 """The parts of `storage estimate`.
 
-`scan.py` reads etcd, `report.py` has the tables, and `notes.py` the advice.
+`report.py` has the tables, and `notes.py` the advice. `rollout/by_command/estimate/` reads etcd for them.
 """

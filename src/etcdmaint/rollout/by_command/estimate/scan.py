@@ -7,11 +7,10 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.scanning import open_scan, show_scan_progress
 from etcdmaint.compression.frame_size import api_server_frame_size, gateway_frame_size
 from etcdmaint.errors import ClusterNotHealthy, EtcdError
-from etcdmaint.storage.reading import ClusterScan, Reading
+from etcdmaint.etcd.command_connection import CommandConnection
+from etcdmaint.storage.reading import ClusterScan, Reading, scan_progress_text
 from etcdmaint.storage.savings.estimator import Estimator
 from etcdmaint.storage.savings.forecast import FullestMemberSizes
 from etcdmaint.storage.scan_options import ScanOptions
@@ -54,7 +53,7 @@ class EstimateScan:
 
 
 async def scan_values(
-    connection: ConnectionOptions, scope: ScanOptions, options: EstimateOptions
+    connection: CommandConnection, etcd: Reading, scope: ScanOptions, options: EstimateOptions
 ) -> EstimateScan:
     """Read and compress every value in `scope`, and then read etcd's sizes and the length of its history."""
     worklist = Worklist(scope.key_ranges)
@@ -76,18 +75,15 @@ async def scan_values(
         estimator.add(entries)
 
     progress = ScanProgress(scope.key_ranges)
-    async with open_scan(connection, scope) as etcd:
-        async with show_scan_progress(progress):
-            await etcd.feed(progress, add_scanned)
-        return EstimateScan(
-            estimator=estimator,
-            worklist=worklist,
-            progress=progress,
-            member_sizes=await _read_member_sizes(
-                etcd, options.quota, connection.target.quota_bytes
-            ),
-            uncompacted_revisions=await _count_uncompacted_revisions(etcd),
-        )
+    async with connection.reporter.show_progress(scan_progress_text(progress)):
+        await etcd.feed(progress, add_scanned)
+    return EstimateScan(
+        estimator=estimator,
+        worklist=worklist,
+        progress=progress,
+        member_sizes=await _read_member_sizes(etcd, options.quota, connection.target.quota_bytes),
+        uncompacted_revisions=await _count_uncompacted_revisions(etcd),
+    )
 
 
 async def _count_uncompacted_revisions(etcd: Reading) -> int:
