@@ -15,7 +15,7 @@ import time
 from dataclasses import asdict
 from pathlib import Path
 
-from etcdmaint.cli.connect.objects import NAME, NAMESPACE
+from etcdmaint.chart.connect.objects import NAME, NAMESPACE
 from etcdmaint.defrag.run import Timing
 from tests.bench.bench_real_size import MIB, compactions, store_keys, write
 from tests.bench.page import installations, table

@@ -2,7 +2,7 @@
 
 from ipaddress import ip_address
 
-from etcdmaint.cli.connect import measure
+from etcdmaint.chart.connect import measure
 from etcdmaint.host import addresses
 from etcdmaint.kube.targets.host_record import ANNOTATION, parse_record
 from tests.cluster.chart import of_kind

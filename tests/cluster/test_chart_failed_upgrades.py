@@ -8,7 +8,7 @@ import json
 import pytest
 import yaml
 
-from etcdmaint.cli.connect import store
+from etcdmaint.chart.connect import store
 from tests.cluster.chart import CHART, ROOT, of_kind, pods, rendered, template
 from tests.cluster.objects import condition
 from tests.cluster.team import PROTECTED, RenderingTeam, Team, reachable_plane

@@ -18,7 +18,8 @@ import threading
 import time
 from datetime import datetime
 
-from etcdmaint.cli.connect.objects import NAME, NAMESPACE, POLICY
+from etcdmaint.chart.connect.objects import NAME, NAMESPACE
+from etcdmaint.cli.connect.objects import POLICY
 from etcdmaint.rollout.by_command.control_plane import render_policy_file
 from etcdmaint.storage.usage import file_bytes
 from tests.cluster import objects

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.names import ACCEPT_CLUSTER_ID_ANNOTATION
-from etcdmaint.cli.connect.objects import NAME, NAMESPACE
+from etcdmaint.chart.connect.objects import NAME, NAMESPACE
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import TLSFailed
 from etcdmaint.etcd.endpoint import Endpoint

@@ -4,7 +4,7 @@ import contextlib
 import math
 import time
 
-from etcdmaint.cli.connect.objects import NAME, NAMESPACE
+from etcdmaint.chart.connect.objects import NAME, NAMESPACE
 from tests.cluster import objects
 from tests.controlplane.kubeapi import ApiError
 from tests.life.faults.checker import Ban

@@ -9,7 +9,7 @@ import time
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
-from etcdmaint.cli.connect.objects import NAME, NAMESPACE
+from etcdmaint.chart.connect.objects import NAME, NAMESPACE
 from tests.cluster import objects
 from tests.controlplane.gateway import UNANSWERED, text
 from tests.controlplane.processes import wait_until

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 from etcdmaint import operator
-from etcdmaint.cli.connect.objects import NAME, NAMESPACE
+from etcdmaint.chart.connect.objects import NAME, NAMESPACE
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.defrag.scheduling.schedule import jitter

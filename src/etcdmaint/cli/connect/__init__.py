@@ -1,7 +1,6 @@
-"""Gathers and stores what `etcdmaint connect` tells the operator about an etcd.
+"""The modes of `etcdmaint connect`. They call `chart/connect/`, and print the outcome.
 
-Begin with `create.py`, the default mode, or `chart_job.py`, the mode of the Helm chart's Job. Both use
-`plan.py`, which builds the objects of `objects.py` from what `facts.py` finds. `naming.py` checks their
-names, `store.py` writes them, and `notes.py` prints what the user should know about them.
-`measure.py` measures this host, and `statefulset.py` connects an etcd in Pods.
+Begin with `create.py`, the default mode, or `chart_job.py`, the mode of the Helm chart's Job. `statefulset.py`
+connects an etcd in Pods. `objects.py` has what --policy and --protect add, and `notes.py` prints what the user
+should know about a connection.
 """

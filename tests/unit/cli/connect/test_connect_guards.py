@@ -6,8 +6,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.connect import facts, store
+from etcdmaint.chart.connect import facts, store
 from etcdmaint.cli.options import KubernetesOptions
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import FIELD_MANAGER
 from tests.controlplane.certificates import CertificateAuthority
@@ -54,13 +55,13 @@ def secrets(ca, days):
 async def test_a_renewal_keeps_the_certificate_that_works_for_longer(ca, days, used, written):
     api = holding(*secrets("old", 20))
     tls = {"caSecretRef": {"name": "ca"}, "clientCertSecretRef": {"name": used}}
-    await store.renew_secrets(api, {"spec": {"tls": tls}}, secrets(ca, days))
+    await store.renew_secrets(api, TERMINAL, {"spec": {"tls": tls}}, secrets(ca, days))
     assert api.writes == written
 
 
 async def test_an_existing_policy_is_not_written():
     api = holding(made("EtcdDefragPolicy", spec={"suspend": True}))
-    await store.create_or_update(api, made("EtcdDefragPolicy", spec={}))
+    await store.create_or_update(api, TERMINAL, made("EtcdDefragPolicy", spec={}))
     assert api.writes == []
 
 
@@ -85,7 +86,7 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
         "controlPlane": {"renewDeadline": "10s", "enforce": True},
     }
     after, _ = await store.create_or_update(
-        holding(before), made("EtcdConnection", spec=spec), given=given
+        holding(before), TERMINAL, made("EtcdConnection", spec=spec), given=given
     )
     assert after["spec"] == applied | {"controlPlane": {"renewDeadline": "10s"}}
 
@@ -96,7 +97,8 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
 def test_only_protect_lets_the_operator_drop_history(etcdmaint, monkeypatch, flag, fields):
     plane = FakePlane(etcdmaint, monkeypatch)
     monkeypatch.setattr(
-        "etcdmaint.cli.connect.plan.gather_facts", AsyncMock(return_value=facts.ConnectionFacts([]))
+        "etcdmaint.chart.connect.plan.gather_facts",
+        AsyncMock(return_value=facts.ConnectionFacts([])),
     )
     said = plane.run("connect", flag, "-ojson")
     connection, policy = json.loads(said.out)["items"]
@@ -116,7 +118,8 @@ def test_nothing_is_stored_in_another_cluster_or_without_the_crd(
     plane.create = AsyncMock()  # the Event of a failed Job
     monkeypatch.setattr(KubernetesOptions, "access", AsyncMock())
     monkeypatch.setattr(
-        "etcdmaint.cli.connect.plan.gather_facts", AsyncMock(return_value=facts.ConnectionFacts([]))
+        "etcdmaint.chart.connect.plan.gather_facts",
+        AsyncMock(return_value=facts.ConnectionFacts([])),
     )
     if not is_own:
         plane.become_another_cluster()

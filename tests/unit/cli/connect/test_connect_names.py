@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.connect import facts
+from etcdmaint.chart.connect import facts
 from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.resources import FIELD_MANAGER
@@ -22,7 +22,7 @@ def plane(etcdmaint, monkeypatch):
     plane.schema = AsyncMock()
     plane.apply = AsyncMock(side_effect=lambda _resource, _namespace, obj: obj)
     found = AsyncMock(return_value=facts.ConnectionFacts([URL]))
-    monkeypatch.setattr("etcdmaint.cli.connect.plan.gather_facts", found)
+    monkeypatch.setattr("etcdmaint.chart.connect.plan.gather_facts", found)
     return plane
 
 

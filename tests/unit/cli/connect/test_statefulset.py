@@ -16,7 +16,7 @@ import grpc
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
-from etcdmaint.cli.connect.statefulset import _size_notes
+from etcdmaint.chart.connect.statefulset import size_notes
 from etcdmaint.cli.pod_advice import remember_statefulset_flags
 from etcdmaint.cli.protection.probe_advice import ProbeAdvice
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
@@ -639,5 +639,5 @@ def test_connect_names_each_size_that_the_operator_lacks(memory, volume, spec, w
     memory, volume = (
         HostCapacity(n << 30, SizeSource.POD) if n else None for n in (memory, volume)
     )
-    notes = _size_notes([Host(memory=memory, volume=volume)], spec)
+    notes = size_notes([Host(memory=memory, volume=volume)], spec)
     assert all(word in note for word, note in zip(words, notes, strict=True))

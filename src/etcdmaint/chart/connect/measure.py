@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.chart.connect.connection import HostConnection
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import advertised_endpoints
 from etcdmaint.etcd.endpoint import Endpoint, hosts_of
@@ -44,7 +44,7 @@ class HostMeasurement:
 
 
 async def measure_this_host(
-    connection: ConnectionOptions, cluster: ClusterClient
+    connection: HostConnection, cluster: ClusterClient
 ) -> HostMeasurement | None:
     """Measure this host; None if no member of the cluster is known to run on it. Raises EtcdError, OSError."""
     # The installer's files on this host, such as kubeadm's manifests, say how the member is run.
@@ -93,7 +93,7 @@ async def measure_this_host(
 
 
 def _own_member(
-    connection: ConnectionOptions, cluster: ClusterClient, setup: MemberSetup
+    connection: HostConnection, cluster: ClusterClient, setup: MemberSetup
 ) -> Member | None:
     """Return the one member that has an address of this host, and that the configuration describes."""
     address_map = connection.target.access.address_map
@@ -110,7 +110,7 @@ def _own_member(
 
 
 def _memory_limits(
-    connection: ConnectionOptions, setup: MemberSetup, status: MemberStatus
+    connection: HostConnection, setup: MemberSetup, status: MemberStatus
 ) -> list[int | None]:
     """Return the limits, in bytes, that may apply to the member's memory. One that is not set is None."""
     # Only a command on the host itself sees the member's process, and with that its real limits.

@@ -5,18 +5,16 @@ etcd under that name would leave the control plane unprotected, and overwrite it
 proof, and any other etcd needs a name from the user.
 """
 
-import click
-
 from etcdmaint.api.custom_resources.connection import EtcdConnectionStatus
+from etcdmaint.chart.connect.objects import CONNECTION_KIND, CONTROL_PLANE, Json, name_of
+from etcdmaint.chart.connect.plan import EtcdPlan
 from etcdmaint.chart.writes import read_live_object
-from etcdmaint.cli.connect.objects import CONNECTION_KIND, CONTROL_PLANE, Json, name_of
-from etcdmaint.cli.connect.plan import EtcdPlan
-from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.errors import InvalidInput, KubeError
+from etcdmaint.errors import CommandFailed, InvalidInput, KubeError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.identity import ANOTHER_UID
 from etcdmaint.kube.api_servers.cluster_identity import why_not_proven_own_etcd
 from etcdmaint.kube.client import KubeApi
+from etcdmaint.kube.command_connection import KubeCommandConnection
 from etcdmaint.kube.resources import FIELD_MANAGER
 from etcdmaint.storage.kube_system import read_digest
 
@@ -33,9 +31,9 @@ async def has_kubernetes_objects(cluster: ClusterClient, prefix: str) -> bool:
 
 
 async def require_own_etcd(
-    api: KubeApi, connection: ConnectionOptions, cluster: ClusterClient, prefix: str
+    api: KubeApi, connection: KubeCommandConnection, cluster: ClusterClient, prefix: str
 ) -> None:
-    """Raise ClickException unless the API server stores its objects in this etcd."""
+    """Raise CommandFailed unless the API server stores its objects in this etcd."""
     timeout = connection.command_timeout
     if why := await why_not_proven_own_etcd(cluster, api, prefix, timeout=timeout):
         server = (await connection.kubernetes.access()).server
@@ -44,9 +42,9 @@ async def require_own_etcd(
 
 
 async def check_before_printing(
-    connection: ConnectionOptions, cluster: ClusterClient, *, is_claimed: bool
+    connection: KubeCommandConnection, cluster: ClusterClient, *, is_claimed: bool
 ) -> None:
-    """Raise ClickException unless this etcd may be printed as the control plane's.
+    """Raise CommandFailed unless this etcd may be printed as the control plane's.
 
     Printed objects are often applied from another machine. So no API server is asked if a profile or --name
     says that this is a control plane's etcd (`is_claimed`), and the etcd's keys agree.
@@ -64,39 +62,39 @@ async def check_before_printing(
         raise _not_proven("your cluster", str(error), may_be_own=True) from None
 
 
-def _not_proven(server: str, why: str, *, may_be_own: bool) -> click.ClickException:
+def _not_proven(server: str, why: str, *, may_be_own: bool) -> CommandFailed:
     without_proof = (
         f"If you are sure, `connect --name {CONTROL_PLANE} -o yaml` prints the objects without a proof. "
         if may_be_own
         else ""
     )
-    return click.ClickException(
+    return CommandFailed(
         f"nothing is created: it is not proven that {server} stores its objects in this etcd: {why}. "
         f"For the cluster's own etcd, check --kubeconfig and --storage-prefix. {without_proof}{_NEEDS_NAME}"
     )
 
 
 async def require_free_names(
-    api: KubeApi, connection: ConnectionOptions, cluster: ClusterClient, plans: list[EtcdPlan]
+    api: KubeApi, connection: KubeCommandConnection, cluster: ClusterClient, plans: list[EtcdPlan]
 ) -> None:
-    """Raise ClickException unless the objects of --name are new, or are this command's for the same etcd."""
+    """Raise CommandFailed unless the objects of --name are new, or are this command's for the same etcd."""
     prefix = connection.target.kubernetes_prefix
     if not await why_not_proven_own_etcd(cluster, api, prefix, timeout=connection.command_timeout):
-        raise click.ClickException(
+        raise CommandFailed(
             "nothing is created: this is the cluster's own etcd, whose key belongs in "
             f"{CONTROL_PLANE.namespace}. Leave out --name"
         )
     for plan in plans:
         existing = await read_live_object(api, plan.etcd_connection)
         if existing and not is_same_etcd(existing, plan.etcd_connection["spec"], plan.cluster_id):
-            raise click.ClickException(
+            raise CommandFailed(
                 f"nothing is created: {CONNECTION_KIND} {name_of(existing)} exists, and may describe another "
                 "etcd. Give another --name, or delete that connection"
             )
         for secret in plan.secrets:
             # An application's own Secrets often have such names as etcd-ca and etcd-client.
             if (stored := await read_live_object(api, secret)) and not _is_ours(stored):
-                raise click.ClickException(
+                raise CommandFailed(
                     f"nothing is created: Secret {name_of(secret)} exists, and this command has not "
                     "written it. Give another --name"
                 )

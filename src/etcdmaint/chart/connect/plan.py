@@ -8,15 +8,12 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
-import click
-
 from etcdmaint.api.object_name import ObjectName
-from etcdmaint.cli import console
-from etcdmaint.cli.connect.facts import ConnectionFacts, gather_facts
-from etcdmaint.cli.connect.hosts import HostSurvey, survey_this_host
-from etcdmaint.cli.connect.objects import Json, objects_for
-from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.errors import ClusterNotHealthy, EtcdError
+from etcdmaint.chart.connect.connection import HostConnection
+from etcdmaint.chart.connect.facts import ConnectionFacts, gather_facts
+from etcdmaint.chart.connect.hosts import HostSurvey, survey_this_host
+from etcdmaint.chart.connect.objects import Json, objects_for
+from etcdmaint.errors import ClusterNotHealthy, CommandFailed, EtcdError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.host.clusters import EVENTS_RESOURCE
 
@@ -45,7 +42,7 @@ class EtcdPlan:
 
 
 async def plan_etcds(
-    connection: ConnectionOptions, main: ClusterClient, name: ObjectName, spec_from_flags: Json
+    connection: HostConnection, main: ClusterClient, name: ObjectName, spec_from_flags: Json
 ) -> dict[str, EtcdPlan]:
     """Return the plans by name: first the main etcd's, and then that of an etcd for Events if one answers."""
     plans = {name.name: await _plan_etcd(connection, main, name, spec_from_flags)}
@@ -63,7 +60,7 @@ def surveys_by_name(plans: Iterable[EtcdPlan]) -> dict[str, HostSurvey]:
 
 
 async def _plan_etcd(
-    connection: ConnectionOptions, cluster: ClusterClient, name: ObjectName, spec_from_flags: Json
+    connection: HostConnection, cluster: ClusterClient, name: ObjectName, spec_from_flags: Json
 ) -> EtcdPlan:
     """Ask the members, measure this host, and build the EtcdConnection `name`."""
     facts = await gather_facts(connection, cluster)
@@ -83,9 +80,9 @@ async def _plan_etcd(
 
 
 async def ask_events_etcd[T](
-    connection: ConnectionOptions,
+    connection: HostConnection,
     main: ClusterClient,
-    ask: Callable[[ConnectionOptions, ClusterClient], Awaitable[T]],
+    ask: Callable[[HostConnection, ClusterClient], Awaitable[T]],
 ) -> T | None:
     """Call `ask` for the separate etcd for Events, and return its answer. Return None without such an etcd.
 
@@ -108,7 +105,7 @@ async def ask_events_etcd[T](
             quota_bytes=override.quota,
             metrics_port=None,
         )
-        other = replace(connection, target=other_target)
+        other = connection.with_target(other_target)
         missing = f"warning: the etcd for {resource} at {override.endpoints[0]} is not connected"
         try:
             async with await other.open() as cluster:
@@ -118,7 +115,7 @@ async def ask_events_etcd[T](
                 if resource == EVENTS_RESOURCE:
                     answer = await ask(other, cluster)
                 else:
-                    console.print_note(f"{missing}: write an EtcdConnection for it")
-        except (EtcdError, ClusterNotHealthy, click.ClickException) as error:
-            console.print_note(f"{missing}: {error}")
+                    connection.reporter.print_note(f"{missing}: write an EtcdConnection for it")
+        except (EtcdError, ClusterNotHealthy, CommandFailed) as error:
+            connection.reporter.print_note(f"{missing}: {error}")
     return answer

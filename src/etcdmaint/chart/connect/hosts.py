@@ -12,12 +12,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 
+from etcdmaint.chart.connect.connection import HostConnection
+from etcdmaint.chart.connect.measure import HostMeasurement, measure_this_host
 from etcdmaint.chart.writes import retry_on_conflict
-from etcdmaint.cli import console
-from etcdmaint.cli.connect.measure import HostMeasurement, measure_this_host
-from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import EtcdError, KubeError
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.types import format_id
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import SECRETS, ObjectRef
@@ -55,7 +55,7 @@ class HostSurvey:
     """The sizes of the member on this host, if it was measured."""
 
 
-async def survey_this_host(connection: ConnectionOptions, cluster: ClusterClient) -> HostSurvey:
+async def survey_this_host(connection: HostConnection, cluster: ClusterClient) -> HostSurvey:
     """List the members, and measure this host unless that is turned off."""
     member_ids = frozenset(format_id(member.id) for member in cluster.members)
     if _is_measuring_off():
@@ -63,12 +63,12 @@ async def survey_this_host(connection: ConnectionOptions, cluster: ClusterClient
     try:
         return HostSurvey(member_ids, await measure_this_host(connection, cluster))
     except (EtcdError, OSError, ValueError) as error:
-        console.print_note(f"warning: this host is not measured: {error}")
+        connection.reporter.print_note(f"warning: this host is not measured: {error}")
         return HostSurvey(member_ids)
 
 
 async def record_hosts(
-    api: KubeApi, surveys: Mapping[str, HostSurvey]
+    api: KubeApi, reporter: Reporter, surveys: Mapping[str, HostSurvey]
 ) -> MemberRecordsByConnection:
     """Store the surveys, which are given by their connection's name. Return the records that are in force."""
     # What the Secret was last known to hold. It is returned also if the write fails.
@@ -88,11 +88,11 @@ async def record_hosts(
         # An etcd without TLS has no Secret.
         return {}
     except KubeError as error:
-        console.print_note(f"warning: the sizes of this host are not recorded: {error}")
+        reporter.print_note(f"warning: the sizes of this host are not recorded: {error}")
         return stored
     for name, survey in surveys.items():
         if measured := survey.measurement:
-            _print_sizes(name, measured, stored[name][format_id(measured.member.id)])
+            _print_sizes(reporter, name, measured, stored[name][format_id(measured.member.id)])
     return stored
 
 
@@ -171,7 +171,9 @@ def _is_shrunk_by_burst(old: MemberRecord, new: MemberRecord) -> bool:
     return 0 < lost_bytes <= _TAKEN_PER_HEAP_BYTE * heap_growth_bytes
 
 
-def _print_sizes(name: str, measured: HostMeasurement, record: MemberRecord) -> None:
+def _print_sizes(
+    reporter: Reporter, name: str, measured: HostMeasurement, record: MemberRecord
+) -> None:
     sizes = f"{name}: member {measured.member} can have {format_size(record.memory)} of memory"
     if record.volume:
         sizes += f", and {format_size(record.volume.bytes)} in {record.volume.data_dir}"
@@ -184,4 +186,4 @@ def _print_sizes(name: str, measured: HostMeasurement, record: MemberRecord) -> 
         )
     else:
         sizes += ". No single folder is known to hold its file and its write-ahead log"
-    console.print_note(sizes)
+    reporter.print_note(sizes)

@@ -14,8 +14,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 import yaml
 
+from etcdmaint.chart.connect import hosts, measure
 from etcdmaint.cli import app, start
-from etcdmaint.cli.connect import hosts, measure
+from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.defrag.copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
@@ -381,14 +382,14 @@ async def test_two_hosts_that_write_at_once_are_both_recorded():
         api.put(SECRETS, *other.objects.values())
 
     api.disturb = write_in_between
-    await hosts.record_hosts(api, found())
+    await hosts.record_hosts(api, TERMINAL, found())
     assert stored(api)["kube-etcd"].keys() == {key(OWN), key(OTHER)}
 
 
 async def test_only_a_member_that_is_gone_loses_its_record():
     both = {key(OWN): record(), key(OTHER): record()}
     api = api_with(format_record({"kube-etcd": both, "kube-etcd-events": both}))
-    await hosts.record_hosts(api, found(None, members=[OWN]))
+    await hosts.record_hosts(api, TERMINAL, found(None, members=[OWN]))
     assert stored(api) == {"kube-etcd": {key(OWN): record()}, "kube-etcd-events": both}
 
 
@@ -406,7 +407,7 @@ async def test_only_a_member_that_is_gone_loses_its_record():
 )
 async def test_a_new_measurement_replaces_the_old_one_unless(new, folder, memory, disk):
     api = api_with(format_record({"kube-etcd": {key(OWN): record()}}))
-    await hosts.record_hosts(api, found(new=new, folder=folder))
+    await hosts.record_hosts(api, TERMINAL, found(new=new, folder=folder))
     kept = stored(api)["kube-etcd"][key(OWN)]
     assert (kept.memory, kept.volume and kept.volume.bytes) == (memory * GIB, disk and disk * GIB)
 
@@ -415,14 +416,17 @@ async def test_a_refused_write_leaves_the_old_record_in_force(capsys):
     old = {"kube-etcd": {key(OTHER): record()}}
     api = api_with(format_record(old))
     api.merge = AsyncMock(side_effect=Forbidden("no"))
-    assert await hosts.record_hosts(api, found()) == old
+    assert await hosts.record_hosts(api, TERMINAL, found()) == old
     assert "are not recorded" in capsys.readouterr().err
 
 
 async def test_turned_off_it_measures_nothing_and_discards_the_record(pod, monkeypatch):
     monkeypatch.setenv("ETCDMAINT_MEASURE", "off")
     api = api_with(format_record({"kube-etcd-events": {key(OTHER): record()}}))
-    assert await hosts.record_hosts(api, {"kube-etcd": await pod.install("k3s").survey()}) == {}
+    assert (
+        await hosts.record_hosts(api, TERMINAL, {"kube-etcd": await pod.install("k3s").survey()})
+        == {}
+    )
     assert [change["metadata"] for _, _, change in api.writes] == [
         {"annotations": {ANNOTATION: None}}
     ]
@@ -485,5 +489,5 @@ async def test_another_connection_does_not_get_the_record(namespace, name):
 async def test_a_damaged_or_newer_record_is_no_measurement_and_is_replaced(text):
     assert await read(text) == {}
     api = api_with(text)
-    await hosts.record_hosts(api, found())
+    await hosts.record_hosts(api, TERMINAL, found())
     assert stored(api) == {"kube-etcd": {key(OWN): record()}}

@@ -10,7 +10,6 @@ from collections.abc import Collection
 from datetime import datetime
 from functools import partial
 
-import click
 from cryptography import x509
 
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
@@ -18,7 +17,8 @@ from etcdmaint.api.custom_resources.defrag_policy import DEFRAG_POLICIES
 from etcdmaint.api.raw_objects import nested_mapping
 from etcdmaint.chart.fields import field_managers, flatten, nest
 from etcdmaint.chart.writes import KINDS, read_live_object, retry_on_conflict
-from etcdmaint.cli import console
+from etcdmaint.errors import CommandFailed
+from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import FIELD_MANAGER
 from etcdmaint.quantities import parse_bytes
@@ -35,17 +35,17 @@ _PRESERVED_FIELDS = (
 
 
 async def require_crd(api: KubeApi) -> None:
-    """Raise ClickException unless the API server has the kind EtcdConnection."""
+    """Raise CommandFailed unless the API server has the kind EtcdConnection."""
     try:
         await api.schema(ETCD_CONNECTIONS)
     except NotFound:
-        raise click.ClickException(
+        raise CommandFailed(
             f"this Kubernetes API has no kind {ETCD_CONNECTIONS.kind}: install the chart first"
         ) from None
 
 
 async def create_or_update(
-    api: KubeApi, wanted: Json, *, given: Collection[str] = ()
+    api: KubeApi, reporter: Reporter, wanted: Json, *, given: Collection[str] = ()
 ) -> tuple[Json, bool]:
     """Create or update an object, and print the outcome. Return the object, and whether it is new.
 
@@ -55,12 +55,12 @@ async def create_or_update(
     resource = KINDS[wanted["kind"]]
     before = await read_live_object(api, wanted)
     if before and resource is DEFRAG_POLICIES:
-        _print_outcome(wanted, "left as it is")
+        _print_outcome(reporter, wanted, "left as it is")
         return before, False
     if before and resource is ETCD_CONNECTIONS:
         wanted = {**wanted, "spec": _spec_for_update(wanted["spec"], existing=before, given=given)}
     after = await api.apply(resource, wanted["metadata"]["namespace"], wanted)
-    _print_outcome(wanted, _difference(before, after) if before else "created")
+    _print_outcome(reporter, wanted, _difference(before, after) if before else "created")
     return after, not before
 
 
@@ -89,7 +89,9 @@ def _spec_for_update(wanted_spec: Json, *, existing: Json, given: Collection[str
     return updated | nest(owned_only_by_us)
 
 
-async def renew_secrets(api: KubeApi, existing: Json, secrets: list[Json]) -> None:
+async def renew_secrets(
+    api: KubeApi, reporter: Reporter, existing: Json, secrets: list[Json]
+) -> None:
     """Update those of the `secrets` that the `existing` EtcdConnection uses.
 
     The CA's Secret must come before the client's, because a new CA forces a new client certificate.
@@ -99,13 +101,15 @@ async def renew_secrets(api: KubeApi, existing: Json, secrets: list[Json]) -> No
     ca_has_changed = False
     for secret in secrets:
         if secret["metadata"]["name"] in used_names:
-            renew = partial(_renew_secret, api, secret, even_if_older=ca_has_changed)
+            renew = partial(_renew_secret, api, reporter, secret, even_if_older=ca_has_changed)
             ca_has_changed = await retry_on_conflict(renew)
         else:
-            _print_outcome(secret, "is not used by the EtcdConnection, and not written")
+            _print_outcome(reporter, secret, "is not used by the EtcdConnection, and not written")
 
 
-async def _renew_secret(api: KubeApi, secret: Json, *, even_if_older: bool) -> bool:
+async def _renew_secret(
+    api: KubeApi, reporter: Reporter, secret: Json, *, even_if_older: bool
+) -> bool:
     """Write a Secret with this host's files, and return whether that has changed its `ca.crt`.
 
     The hosts' certificates are renewed one by one, and the CronJob's Pods run on several hosts. So this
@@ -116,21 +120,23 @@ async def _renew_secret(api: KubeApi, secret: Json, *, even_if_older: bool) -> b
     stored_expiry = _expiry(stored_data.get("tls.crt", ""))
     host_expiry = _expiry(secret["data"].get("tls.crt", ""))
     if stored_expiry and host_expiry and host_expiry < stored_expiry and not even_if_older:
-        _print_outcome(secret, "left as it is: it expires later than the certificate of this host")
+        _print_outcome(
+            reporter, secret, "left as it is: it expires later than the certificate of this host"
+        )
         return False
     metadata = dict(secret["metadata"])
     if stored_expiry:
         # If another Pod stores a later certificate meanwhile, this causes a conflict and a new comparison.
         metadata["resourceVersion"] = stored["metadata"]["resourceVersion"]
-    await create_or_update(api, {**secret, "metadata": metadata})
+    await create_or_update(api, reporter, {**secret, "metadata": metadata})
     return bool(stored_data.get("ca.crt") != secret["data"].get("ca.crt"))
 
 
-def warn_of_other_quota(existing: Json, quota: int | None) -> None:
+def warn_of_other_quota(reporter: Reporter, existing: Json, quota: int | None) -> None:
     """Say so if the host's etcd is configured with another quota than the connection states."""
     stated = existing["spec"].get("quotaBackendBytes")
     if stated and quota and parse_bytes(str(stated), "spec.quotaBackendBytes") != quota:
-        console.print_note(
+        reporter.print_note(
             f"warning: {existing['metadata']['name']}: spec.quotaBackendBytes is {stated}, but etcd on "
             f"this host is configured with {quota}: correct the field, or restart etcd"
         )
@@ -144,9 +150,9 @@ def _expiry(encoded: str) -> datetime | None:
         return None
 
 
-def _print_outcome(obj: Json, what: str) -> None:
+def _print_outcome(reporter: Reporter, obj: Json, what: str) -> None:
     metadata = obj["metadata"]
-    console.print_line(f"{obj['kind']} {metadata['namespace']}/{metadata['name']} {what}")
+    reporter.print_line(f"{obj['kind']} {metadata['namespace']}/{metadata['name']} {what}")
 
 
 def _difference(before: Json, after: Json) -> str:

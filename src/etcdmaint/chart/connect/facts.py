@@ -12,10 +12,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, NamedTuple
 
-import click
-
-from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.errors import EtcdError
+from etcdmaint.chart.connect.connection import HostConnection
+from etcdmaint.errors import CommandFailed, EtcdError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.etcd.discovery import advertised_endpoints
 from etcdmaint.etcd.endpoint import Endpoint
@@ -56,8 +54,8 @@ class _MetricsPort(NamedTuple):
     readable_ids: set[int]
 
 
-async def gather_facts(connection: ConnectionOptions, cluster: ClusterClient) -> ConnectionFacts:
-    """Find the settings for this etcd. Raises ClickException if a voter has no URL that a Pod can reach."""
+async def gather_facts(connection: HostConnection, cluster: ClusterClient) -> ConnectionFacts:
+    """Find the settings for this etcd. Raises CommandFailed if a voter has no URL that a Pod can reach."""
     timeout = connection.command_timeout
     voters = [member for member in cluster.members if member.started and not member.is_learner]
     endpoints = {member.id: _endpoints_for_pods(connection, member) for member in voters}
@@ -109,21 +107,19 @@ async def gather_facts(connection: ConnectionOptions, cluster: ClusterClient) ->
     return facts
 
 
-def _endpoints_for_pods(connection: ConnectionOptions, member: Member) -> list[Endpoint]:
-    """Return the member's advertised URLs that are not local. Raises ClickException if it has none."""
+def _endpoints_for_pods(connection: HostConnection, member: Member) -> list[Endpoint]:
+    """Return the member's advertised URLs that are not local. Raises CommandFailed if it has none."""
     if remote_urls := [each for each in advertised_endpoints(member)[0] if not each.is_local]:
         return remote_urls
     advice = "Have etcd listen on the host's address as well, and advertise that"
     if connection.host_profile and connection.host_profile.profile == "k0s":
         advice = _K0S_ADVICE
     urls = ", ".join(member.client_urls) or "nothing"
-    raise click.ClickException(
-        f"member {member} advertises {urls}, which no Pod can reach. {advice}"
-    )
+    raise CommandFailed(f"member {member} advertises {urls}, which no Pod can reach. {advice}")
 
 
 async def _find_metrics_port(
-    connection: ConnectionOptions, endpoints_by_member: dict[int, list[Endpoint]]
+    connection: HostConnection, endpoints_by_member: dict[int, list[Endpoint]]
 ) -> _MetricsPort:
     """Return the port at which most of these members serve /metrics to other hosts.
 
@@ -179,7 +175,7 @@ def _describe_unreadable_metrics(
 
 async def _add_quota(
     facts: ConnectionFacts,
-    connection: ConnectionOptions,
+    connection: HostConnection,
     cluster: ClusterClient,
     member_ids: list[int],
 ) -> None:
