@@ -26,6 +26,7 @@ OF_A_RUN = {
     "AlarmArmed",
     "DeadlineExceeded",
     "DefragmentationInFlight",
+    "InsufficientMemory",
     "MemberFailed",
     "MemberRestarted",
     "OutcomeUnknown",
