@@ -40,7 +40,7 @@ _NUMBERS = itertools.count(1)
 _SCANNING = {
     "apiGroups": ["apiextensions.k8s.io"],
     "resources": ["customresourcedefinitions"],
-    "verbs": ["list", "watch"],
+    "verbs": ["list"],
 }
 CONTROL_PLANE = (
     {"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]},

@@ -76,7 +76,7 @@ COMPRESSION = {
     ("discovery.k8s.io", "endpointslices"): {"list"},
 }
 CONTROL_PLANE = {("", "pods"): {"list"}, ("", "namespaces[kube-system]"): {"get"}}
-SCANNING = {("apiextensions.k8s.io", "customresourcedefinitions"): {"list", "watch"}}
+SCANNING = {("apiextensions.k8s.io", "customresourcedefinitions"): {"list"}}
 ELECTION = {
     ("coordination.k8s.io", "leases[x-etcdmaint]"): {"get", "update"},
     ("coordination.k8s.io", "leases"): {"create"},

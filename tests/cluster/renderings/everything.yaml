@@ -447,10 +447,10 @@ rules:
 - apiGroups: [admissionregistration.k8s.io]
   resources: [mutatingwebhookconfigurations, mutatingadmissionpolicies]
   verbs: [list]
-# A migration lists the CRD of its resource. A Pod of 0.12.0 also watches CRDs, in an upgrade or a rollback.
+# A migration lists the CRD of its resource.
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  verbs: [list, watch]
+  verbs: [list]
 ---
 # Source: etcdmaint/templates/brake.yaml
 apiVersion: rbac.authorization.k8s.io/v1

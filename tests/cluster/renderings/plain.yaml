@@ -194,10 +194,10 @@ rules:
   resources: [leases]
   resourceNames: [aa20b3a9.etcd-operator.cozystack.io]
   verbs: [list]
-# A migration lists the CRD of its resource. A Pod of 0.12.0 also watches CRDs, in an upgrade or a rollback.
+# A migration lists the CRD of its resource.
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  verbs: [list, watch]
+  verbs: [list]
 ---
 # Source: etcdmaint/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

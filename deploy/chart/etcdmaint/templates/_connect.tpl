@@ -108,7 +108,7 @@ spec:
   - name: measure
     image: {{ include "etcdmaint.image" . | quote }}
     imagePullPolicy: {{ include "etcdmaint.pullPolicy" . }}
-    {{- /* The variables ask for the measurement. A pinned image of 0.12.0 ignores them, but would refuse a new command. */}}
+    {{- /* The variables ask for the measurement. A pinned image of the last release knows them, and would refuse a new command. */}}
     args: [--version]
     env: {{- list (dict "name" "ETCDMAINT_VOLUME_FOLDER" "value" $dataDir) $report | toYaml | nindent 4 }}
     securityContext: {{- merge $nobody (pick $security "seccompProfile" "seLinuxOptions" "appArmorProfile") | toYaml | nindent 6 }}

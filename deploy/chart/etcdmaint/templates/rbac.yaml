@@ -41,10 +41,10 @@ rules:
   verbs: [list]
 {{- end }}
 {{- end }}
-# A migration lists the CRD of its resource. A Pod of 0.12.0 also watches CRDs, in an upgrade or a rollback.
+# A migration lists the CRD of its resource.
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  verbs: [list, watch]
+  verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -105,14 +105,18 @@ def sentence(*source, **more):
     return Flood(FloodOrigin(*source, **more), MIB, 1100 * MIB, 2048 * MIB).describe()
 
 
+def flood_of(resource, namespace, writer):
+    return {"resource": resource, "namespace": namespace or None, "writer": writer or None}
+
+
 def brakes(facts):
     return [each for each in commands(conclude(facts, 1.0)) if "brake" in each]
 
 
 @pytest.mark.parametrize("namespace", ["", "sandbox"])
 @pytest.mark.parametrize("writer", ["", "scanner", "a tool, v2"])
-def test_the_sentence_of_an_older_operator_is_read_with_its_namespace(namespace, writer):
-    flood = reported(QUIET, sentence(REPORTS, namespace, writer)).flood
+def test_the_operators_flood_is_read_with_its_namespace(namespace, writer):
+    flood = reported(QUIET, "", flood=flood_of(REPORTS, namespace, writer)).flood
     assert (flood.resource, flood.namespace, flood.writer) == (REPORTS, namespace, writer)
 
 
@@ -127,7 +131,9 @@ def test_the_brake_goes_where_the_fields_say_and_is_the_only_one_on_the_screen()
 def test_a_bystander_that_rewrites_does_not_withhold_the_brake():
     assert brakes(
         reported(
-            replace(QUIET, writes_are_mostly_updates=True), sentence(REPORTS, "sandbox", "scanner")
+            replace(QUIET, writes_are_mostly_updates=True),
+            "",
+            flood=flood_of(REPORTS, "sandbox", "scanner"),
         )
     )
 
@@ -136,12 +142,14 @@ def test_a_rescue_brakes_the_flood_and_its_writer_is_stopped():
     full = replace(
         QUIET, members=(member(size=2048, in_use=2040),), live_bytes=2000 * MIB, alarms=FULL
     )
-    facts = reported(replace(full, growth_rates=None), sentence(REPORTS, "sandbox", "importer"))
+    facts = reported(
+        replace(full, growth_rates=None), "", flood=flood_of(REPORTS, "sandbox", "importer")
+    )
     (rescue,) = brakes(facts)
     assert "--brake-namespace=sandbox --brake-manager=importer" in rescue
     assert "Stop importer" in str(conclude(facts, 1.0).plan.steps)
 
 
 def test_keys_that_are_no_objects_get_no_brake():
-    facts = reported(QUIET, sentence("queue", "", "worker", is_object=False))
+    facts = reported(QUIET, "", flood={"prefix": "queue", "writer": "worker"})
     assert (facts.flood.resource, brakes(facts)) == ("queue", [])
