@@ -9,6 +9,7 @@ that ask at the same time share one *dial*, an attempt to connect, even if it fa
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from dataclasses import dataclass
 
 from etcdmaint.clock import Clock
@@ -68,19 +69,19 @@ class Dialer:
         dial_settings: object,
         dial: Callable[[], Awaitable[ClusterClient]],
         *,
-        redial_after_failure: bool = False,
+        dials_alone: bool = False,
     ) -> SharedConnection:
         """Return the connection with these settings, or dial one. Raises what `dial` raises.
 
-        If another user's dial fails while this one waits, that error is raised, unless
-        `redial_after_failure` is set.
+        While another user dials, this one waits and shares the result, even an error. With `dials_alone` it
+        does not wait: the other dial may hang until its timeout, although etcd answers again.
         """
         earlier_failure = self._last_failure
-        async with self._lock:
+        async with nullcontext() if dials_alone else self._lock:
             connection = self._newest
             if connection is None or connection.dial_settings != dial_settings:
                 failure = self._last_failure
-                if failure and failure is not earlier_failure and not redial_after_failure:
+                if failure and failure is not earlier_failure:
                     failed_settings, error = failure
                     if failed_settings == dial_settings:
                         raise error

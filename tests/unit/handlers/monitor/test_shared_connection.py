@@ -135,7 +135,7 @@ async def dials_at_a_silent_etcd(*users, one_after_the_other=False):
             raise MemberUnreachable(address)
 
         with pytest.raises(MemberUnreachable, match=address) as raised:
-            await dialer.acquire(address, dial, redial_after_failure=own_dial)
+            await dialer.acquire(address, dial, dials_alone=own_dial)
         return raised  # as a monitor keeps its error
 
     if one_after_the_other:
@@ -152,6 +152,28 @@ async def test_users_that_wait_for_a_dial_share_its_failure():
 async def test_a_failure_is_not_shared_with_a_corrected_secret_or_the_protection_of_a_full_etcd():
     assert await dials_at_a_silent_etcd(("one", False), ("two", False)) == ["one", "two"]
     assert await dials_at_a_silent_etcd(("one", False), ("one", True)) == ["one", "one"]
+
+
+async def test_the_protection_of_a_full_etcd_does_not_wait_for_a_dial_that_hangs():
+    dialer, answers = World().dialer(), asyncio.Event()
+    late, own = AsyncMock(), AsyncMock()
+
+    async def hang():
+        await answers.wait()
+        return late
+
+    other = asyncio.create_task(dialer.acquire("one", hang))
+    await settle()
+    alone = asyncio.create_task(
+        dialer.acquire("one", AsyncMock(return_value=own), dials_alone=True)
+    )
+    await settle()
+    assert (alone.done(), other.done()) == (True, False)
+    answers.set()
+    await dialer.release(await other)
+    assert (late.close.await_count, own.close.await_count) == (1, 0)
+    await dialer.release(alone.result())
+    own.close.assert_awaited_once()
 
 
 async def test_a_failure_from_before_a_user_came_is_not_its_answer():

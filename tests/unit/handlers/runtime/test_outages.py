@@ -142,7 +142,7 @@ async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replic
     monitor._deps = Mock(clock=replica.operator._clock, clusters=AsyncMock())
     acquire = monitor._dialer.acquire = AsyncMock(side_effect=SILENT)
     await replica.protected._step(AllowedActions(rescue=True))
-    assert acquire.call_args.kwargs == {"redial_after_failure": is_full}
+    assert acquire.call_args.kwargs == {"dials_alone": is_full}
 
 
 def test_a_run_under_way_follows_its_annotation_for_writes(replica):
