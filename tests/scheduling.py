@@ -5,7 +5,7 @@ from xdist.scheduler import LoadFileScheduling
 
 _NODE = "tests/node/"
 _FAULTS = "tests/life/test_random_faults.py"
-_MIGRATION = "tests/cluster/test_compression_migration.py"
+_MIGRATION = "tests/cluster/compression/test_compression_migration.py"
 # These tests take minutes and share no server, so each is given out by itself.
 _APART = (f"{_FAULTS}::test_", _MIGRATION)
 # The longest first, so that the workers end together. The shared control planes end before tests/etcd
@@ -14,14 +14,19 @@ _ORDER = (
     _NODE,
     _FAULTS,
     _MIGRATION,
-    *(f"tests/cluster/test_{name}" for name in ("storage_purge", "flood", "demo", "gateway")),
-    *(f"tests/cluster/test_{name}" for name in ("policy", "operator_lifecycle", "operator_crowd")),
+    "tests/cluster/purge/test_storage_purge",
+    "tests/cluster/protection/test_flood",
+    "tests/cluster/commands/test_demo",
+    "tests/cluster/compression/test_gateway",
+    "tests/cluster/defrag/test_policy",
+    "tests/cluster/operator/test_operator_lifecycle",
+    "tests/cluster/operator/test_operator_crowd",
     "tests/cluster/",
     "tests/release/",
     "tests/compat/",
     "tests/controlplane/",
-    *(f"tests/etcd/test_{name}" for name in ("protect", "rescue", "sweep", "twins", "storage")),
-    *(f"tests/etcd/test_{name}" for name in ("advice", "incidents", "installations")),
+    *(f"tests/etcd/{subject}/" for subject in ("protection", "defrag", "storage", "diagnosis")),
+    "tests/etcd/connect/test_installations",
     "tests/life/",
     "tests/etcd/",
     "",

@@ -6,5 +6,8 @@ import pytest
 
 if __name__ == "__main__":
     os.environ.setdefault("ETCDMAINT_CROWD", "100")
-    files = [f"tests/cluster/test_{name}_crowd.py" for name in ("operator", "policy")]
+    files = [
+        "tests/cluster/operator/test_operator_crowd.py",
+        "tests/cluster/defrag/test_policy_crowd.py",
+    ]
     raise SystemExit(pytest.main(["-qs", "--durations=2", "-m", "", "-k", "test_many", *files]))

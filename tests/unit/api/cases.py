@@ -1,6 +1,6 @@
 """What may be written into the two specs and what may not: one table for the CRDs and the models.
 
-The API server is asked in tests/cluster/test_admission.py, the models in test_specs.py; that both say
+The API server is asked in tests/cluster/operator/test_admission.py, the models in test_specs.py; that both say
 the same is what the table is for. `field` is the path that a refusal must name, None where the spec
 is accepted. `models` is what the models say where that differs, with the reason in `why`.
 """

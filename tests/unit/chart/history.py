@@ -1,6 +1,6 @@
 """One object through Jobs and patches.
 
-A fake of server-side apply, for single fields. tests/cluster/test_connect_values.py uses the real one.
+A fake of server-side apply, for single fields. tests/cluster/connect/test_connect_values.py uses the real one.
 """
 
 from etcdmaint.chart.change import ManagedObject

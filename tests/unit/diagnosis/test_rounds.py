@@ -1,6 +1,7 @@
 """Diagnoses hours in the life of a 2 GiB etcd, at every point of its rounds of compaction.
 
-A model stands in for etcd, because these retentions are too long for real time. tests/etcd/test_advice.py has
+A model stands in for etcd, because these retentions are too long for real time.
+tests/etcd/diagnosis/test_advice.py has
 the same shapes with shorter ones.
 """
 

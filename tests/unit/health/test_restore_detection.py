@@ -1,4 +1,4 @@
-"""Which answers of the members show a restore. tests/etcd/test_restore.py asks real ones."""
+"""Which answers of the members show a restore. tests/etcd/client/test_restore.py asks real ones."""
 
 from dataclasses import replace
 

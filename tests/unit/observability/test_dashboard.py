@@ -1,4 +1,4 @@
-"""What the dashboard shows in rare states. tests/cluster/test_prometheus.py has a real incident."""
+"""What the dashboard shows in rare states. tests/cluster/operator/test_prometheus.py has a real incident."""
 
 import json
 import re

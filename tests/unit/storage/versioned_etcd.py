@@ -1,7 +1,7 @@
 """A fake member that keeps every revision, and is quick enough for long histories.
 
 It loads what etcd 3.6 loads: the value of each key that it lists, and all since the start of a watch.
-tests/etcd/test_old_revisions.py has the same workloads on real servers.
+tests/etcd/diagnosis/test_old_revisions.py has the same workloads on real servers.
 """
 
 import asyncio

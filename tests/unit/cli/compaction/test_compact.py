@@ -1,6 +1,6 @@
 """What `etcdmaint compact` says of a round, and what does not end `compact --watch`.
 
-tests/etcd/test_compaction_cli.py has real ones.
+tests/etcd/compaction/test_compaction_cli.py has real ones.
 """
 
 from collections.abc import AsyncIterator

@@ -1,4 +1,4 @@
-"""The size of a compaction's steps. tests/etcd/test_compaction_steps.py has the real etcd."""
+"""The size of a compaction's steps. tests/etcd/compaction/test_compaction_steps.py has the real etcd."""
 
 from dataclasses import replace
 from types import SimpleNamespace

@@ -233,7 +233,7 @@ def test_helms_history_is_purged_only_if_it_fills_etcd_and_the_step_says_where(
 
 @pytest.mark.parametrize("voters", [3, 5])
 def test_a_full_member_is_defragmented_while_another_is_down(voters):
-    """A blocked member still votes, as tests/etcd/test_cli_defrag.py shows, so not all writes stop."""
+    """A blocked member still votes, as tests/etcd/defrag/test_cli_defrag.py shows, so not all writes stop."""
     lean = (replace(member(f"m{n}", 5, 5, quota=100), lag=0) for n in range(2, voters))
     gone = replace(down("m1"), unreachable=UnreachableReason.REFUSED)
     diagnosis = diagnosed(member("m0", 90, 88, quota=100), gone, *lean, live_bytes=5 * MIB)

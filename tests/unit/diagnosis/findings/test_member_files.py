@@ -1,4 +1,7 @@
-"""The findings on a member's directory. tests/etcd/test_repairs.py follows their steps on real members."""
+"""The findings on a member's directory.
+
+tests/etcd/diagnosis/test_repairs.py follows their steps on real members.
+"""
 
 import pytest
 

@@ -86,7 +86,7 @@ def test_the_finding_names_the_file_and_the_command_that_mends_it():
 
 @pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGHUP, signal.SIGTERM], ids=str)
 def test_the_files_are_given_back_however_the_advised_etcd_is_ended(tmp_path, ending):
-    """The programs are stand-ins: tests/etcd/test_own_account.py needs root."""
+    """The programs are stand-ins: tests/etcd/diagnosis/test_own_account.py needs root."""
     scripts = {"etcd": "echo serves; exec sleep 60", "stat": "echo 1:2", "chown": 'echo chown "$@"'}
     for name, script in scripts.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")

@@ -53,6 +53,6 @@ def test_every_advice_of_the_rescue_is_followed_or_has_a_reason():
 
 
 def test_the_tests_that_follow_steps_exist():
-    source = "".join(path.read_text() for path in Path(__file__).parents[3].glob("*/test_*.py"))
+    source = "".join(path.read_text() for path in Path(__file__).parents[3].rglob("test_*.py"))
     named = {each.test.partition("[")[0] for each in entries() if isinstance(each, Followed)}
     assert [each for each in named if f"def {each}(" not in source] == []

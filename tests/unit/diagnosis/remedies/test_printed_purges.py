@@ -1,6 +1,6 @@
 """Each purge that is printed for a drawn store is run on it. The servers and the collector are fakes.
 
-tests/cluster/test_printed_purges.py has a few of these draws on real ones.
+tests/cluster/purge/test_printed_purges.py has a few of these draws on real ones.
 """
 
 import json

@@ -1,6 +1,7 @@
 """The memory of a member on this host, from a /proc that the test writes.
 
-tests/etcd/test_measured_memory.py has a real one. The files have the formats of proc(5), cgroups(7), and
+tests/etcd/protection/test_measured_memory.py has a real one.
+The files have the formats of proc(5), cgroups(7), and
 the kernel's cgroup-v1/memory.rst and cgroup-v2.rst.
 """
 

@@ -2,7 +2,7 @@
 
 etcd, the API server and quota protection are fakes, because a thousand floods would take days on real ones.
 The file is a model: values are packed in order, a flood strands up to 0.26 times its bytes, and history is
-compacted after a minute. tests/cluster/test_flood_plots.py plays the same plots on real servers.
+compacted after a minute. tests/cluster/protection/test_flood_plots.py plays the same plots on real servers.
 """
 
 import heapq

@@ -1,4 +1,7 @@
-"""When the operator tells of ended brakes. tests/cluster/test_brake.py counts them on a real API server."""
+"""When the operator tells of ended brakes.
+
+tests/cluster/protection/test_brake.py counts them on a real API server.
+"""
 
 import asyncio
 

@@ -295,7 +295,8 @@ def test_without_metrics_a_measured_log_bounds_the_heap(
 def test_an_old_member_without_metrics_is_judged_by_the_log_after_its_snapshot(
     logged, memory, found
 ):
-    """The sizes of `BENCHMARK` in tests/etcd/test_host_twins.py. The live data came before the snapshot."""
+    """The sizes of `BENCHMARK` in tests/etcd/protection/test_host_twins.py.
+    The live data came before the snapshot."""
     quota = 256 * MIB
     live = 123 * MIB
     target = {

@@ -1,4 +1,4 @@
-"""The rule for room. tests/etcd/test_room.py compares it with what real members copy and log."""
+"""The rule for room. tests/etcd/compaction/test_room.py compares it with what real members copy and log."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""The planner of early compaction, on a simulated store. tests/etcd/test_twins.py has real ones."""
+"""The planner of early compaction, on a simulated store. tests/etcd/protection/test_twins.py has real ones."""
 
 import math
 from dataclasses import dataclass, field

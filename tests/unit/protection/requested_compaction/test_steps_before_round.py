@@ -1,4 +1,7 @@
-"""What happens between the steps of `compact`, on a fake. tests/etcd/test_compact_in_steps.py has real etcd."""
+"""What happens between the steps of `compact`, on a fake.
+
+tests/etcd/compaction/test_compact_in_steps.py has real etcd.
+"""
 
 import asyncio
 from dataclasses import replace

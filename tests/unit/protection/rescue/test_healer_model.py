@@ -3,7 +3,7 @@
 With ETCDMAINT_EXAMPLES set, it also comes between any two reads.
 
 The model asserts at each Defragment that no other member is at it, and that the sender holds the ticket.
-tests/etcd/test_protect.py does the same on real servers.
+tests/etcd/protection/test_protect.py does the same on real servers.
 """
 
 import asyncio

@@ -1,6 +1,6 @@
 """What a rescue does to a lock, in which order, and what becomes of it where a step fails (`pretended`).
 
-tests/etcd/test_rescue.py has real servers that are really full.
+tests/etcd/protection/test_rescue.py has real servers that are really full.
 """
 
 from dataclasses import replace

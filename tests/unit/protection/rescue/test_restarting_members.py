@@ -1,4 +1,7 @@
-"""A rescue while members come and go, on a pretended etcd. tests/etcd/test_rescue.py has real ones."""
+"""A rescue while members come and go, on a pretended etcd.
+
+tests/etcd/protection/test_rescue.py has real ones.
+"""
 
 import asyncio
 import math

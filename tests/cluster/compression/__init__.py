@@ -1,0 +1,1 @@
+"""Compression, on a real API server."""

@@ -1,0 +1,1 @@
+"""Finding and connecting an etcd, on a real API server."""

@@ -1,0 +1,1 @@
+"""Defragmentation, on a real API server."""

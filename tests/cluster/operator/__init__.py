@@ -1,0 +1,1 @@
+"""The operator as a whole, on a real API server."""

@@ -1,0 +1,1 @@
+"""Purges, on a real API server."""

@@ -1,0 +1,1 @@
+"""Reading what etcd stores, on a real API server."""

@@ -1,0 +1,1 @@
+"""The etcd client, on real etcd servers."""

@@ -1,0 +1,1 @@
+"""Finding and connecting an etcd, on real etcd servers."""

@@ -1,0 +1,1 @@
+"""Defragmentation, on real etcd servers."""

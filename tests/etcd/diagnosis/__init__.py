@@ -1,0 +1,1 @@
+"""`diagnose`, and the steps that it advises, on real etcd servers."""

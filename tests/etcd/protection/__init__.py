@@ -1,0 +1,1 @@
+"""Quota protection and the rescue, on real etcd servers."""

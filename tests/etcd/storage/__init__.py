@@ -1,0 +1,1 @@
+"""Reading what etcd stores, on real etcd servers."""
