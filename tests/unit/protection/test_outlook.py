@@ -1,6 +1,5 @@
-"""What the status says that quota protection would absorb. The quota is 2Gi, and the file has about 300Mi."""
+"""What the status says would limit quota protection. The quota is 2Gi, and the file has about 300Mi."""
 
-import re
 from dataclasses import replace
 
 import pytest
@@ -25,23 +24,25 @@ def said(memory=64, volume=64, *, member=(), heap=None, **fields):
 
 
 @pytest.mark.parametrize(
-    ("hosts", "value", "rate"),
+    ("hosts", "value"),
     [
         # 10,000 values of 128Ki are less than NOSPACE alone lets in, so any host bears them.
-        ({"memory": 1}, "128Ki", "16Mi"),
+        ({"memory": 1}, "128Ki"),
         # 5,100 values of 256Ki take 3.1Gi of heap, which is less than half of the memory.
-        ({"memory": 8}, "256Ki", "16Mi"),
-        ({}, "1Mi", "16Mi"),
+        ({"memory": 8}, "256Ki"),
+        ({"memory": 8, "controllers": ControllerDeadline()}, "256Ki"),
+        ({}, "1Mi"),
         # The log of 10,000 values of 512Ki takes 4.9Gi, beside a file of 2Gi.
-        ({"volume": 7}, "256Ki", "16Mi"),
+        ({"volume": 7}, "256Ki"),
         # etcd 3.5 keeps 100,000 entries in memory.
-        ({"memory": 4, "member": {"version": "3.5.21"}}, "16Ki", "16Mi"),
-        # The API server caches 150 seconds of writes.
-        ({"memory": 8, "controllers": ControllerDeadline()}, "256Ki", "8Mi"),
+        ({"memory": 4, "member": {"version": "3.5.21"}}, "16Ki"),
     ],
 )
-def test_it_names_the_largest_writer_that_the_hosts_bear_for_good(hosts, value, rate):
-    assert re.search(r"values of (\w+) at (\w+) a second", said(**hosts)).groups() == (value, rate)
+def test_it_names_the_largest_value_that_the_hosts_bear_for_good_and_no_rate(hosts, value):
+    assert said(**hosts) == (
+        f"On these hosts, quota protection would make room for values of up to {value}. "
+        "A client that writes larger ones, or writes fast, can still fill etcd."
+    )
 
 
 def test_a_heap_that_has_room_for_one_more_fill_promises_nothing():

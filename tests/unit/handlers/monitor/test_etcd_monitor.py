@@ -215,4 +215,4 @@ async def test_the_outlook_knows_a_quota_from_the_metrics_between_two_scrapes(mo
         it = world.measured
         for _ in range(12):
             await world.clock.advance(15)
-            assert "would absorb a client" in it.measurement.protection_outlook
+            assert "would make room for values" in it.measurement.protection_outlook
