@@ -1,11 +1,13 @@
 """Which objects have their cluster compacted, and what is told of it: one condition, one event at each turn."""
 
+from functools import partial
 from typing import Any
 
 import pytest
 
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.errors import MemberUnreachable, NoLeader, PermissionDenied, SpaceExceeded
+from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compaction.conditions import compacting_condition
 from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.etcds import COMPACT, working
@@ -35,6 +37,38 @@ async def test_a_cluster_is_compacted_from_when_its_object_asks_until_it_asks_no
         await settle()
         assert list(world.compactors) == []
         assert all(each.closed for each in world.dialled)
+
+
+@pytest.mark.parametrize(
+    ("sizes", "ending"),
+    [
+        (
+            {"memory_size": 64 << 30},
+            (
+                " If etcd gets full, it is not compacted, because the size of etcd's volume is not known: "
+                "set --volume-size."
+            ),
+        ),
+        (
+            {"volume_size": 64 << 30},
+            (
+                " If etcd gets full, it is compacted only after writes of small values, because the size of "
+                "etcd's memory is not known: set --memory-size."
+            ),
+        ),
+        ({"volume_size": 64 << 30, "memory_size": 64 << 30}, ""),
+    ],
+)
+async def test_it_says_beforehand_that_a_full_etcd_needs_its_sizes(
+    sizes: dict[str, int], ending: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tests.unit.handlers.etcds.Target", partial(Target, **sizes))
+    async with working() as world:
+        await world.connect(**EVERY)
+        assert world.condition()["message"].endswith(f"two intervals of 5m.{ending}")
+        await world.clock.advance(640)
+        assert world.condition()["status"] == "True"
+        assert world.condition()["message"].endswith(f"It won the last interval.{ending}")
 
 
 async def test_an_etcdcluster_asks_by_its_annotation() -> None:
