@@ -50,6 +50,19 @@ async def test_two_managers_of_the_same_second_are_both_named(cluster):
     assert (await cause_in(cluster)).writer == "argocd or sync-*"
 
 
+async def test_the_deployer_is_not_blamed_for_writes_long_after_its_stamp(cluster, monkeypatch):
+    def stamped(manager, time):
+        entry = {"manager": manager, "time": f"2026-11-30T{time}Z"}
+        return json.dumps({"metadata": {"managedFields": [entry]}}).encode()
+
+    # The reading does not go back to the Lease.
+    monkeypatch.setattr("etcdmaint.storage.writes.latest_changes.MAX_CHANGE_REVISIONS", 8)
+    put(cluster, b"/registry/leases/kube-system/apiserver", stamped("apiserver", "12:01:00"), 1)
+    put(cluster, b"/registry/deployments/shop/web", stamped("argocd", "12:00:00"), 10)
+    cause = await cause_in(cluster)
+    assert (cause.resource, cause.writer) == ("deployments.apps", None)
+
+
 async def test_small_values_are_named_in_a_large_file(cluster, monkeypatch):
     monkeypatch.setattr(module, "MAX_CHANGE_REVISIONS", 16)
     monkeypatch.setattr("etcdmaint.storage.writes.latest_changes.MAX_CHANGE_REVISIONS", 16)

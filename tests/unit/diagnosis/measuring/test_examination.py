@@ -10,11 +10,11 @@ from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.diagnosis.measuring import counts
 from etcdmaint.diagnosis.measuring.running import write_watch
 from etcdmaint.diagnosis.measuring.running.write_watch import WriteWatcher
+from etcdmaint.diagnosis.model.turnover import TurnoverActivity
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.survey import Scrape, Survey
 from etcdmaint.keyspace import Keyspace
 from etcdmaint.storage.object_reader import ObjectReader
-from etcdmaint.storage.writes.activity import WriteActivity
 from tests.unit.defrag.pretended import now, timeless
 
 
@@ -32,8 +32,8 @@ async def test_a_slow_member_does_not_lower_the_write_rate(monkeypatch: pytest.M
         clock.monotonic.return_value += 3
         return {}
 
-    async def watch_100_writes_in_two_seconds(*_: Any) -> WriteActivity:
-        activity = WriteActivity(clock, object_reader)
+    async def watch_100_writes_in_two_seconds(*_: Any) -> TurnoverActivity:
+        activity = TurnoverActivity(clock, object_reader)
         activity.add(
             KeyValue(
                 key=b"/app/key",

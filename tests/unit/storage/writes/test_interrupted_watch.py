@@ -35,6 +35,9 @@ class Member:
         if self.away[0] <= self.clock.time < self.away[1]:
             raise ConnectionLost("connection reset")
 
+    async def range(self, *_, **__):
+        return SimpleNamespace(kvs=[])
+
     @asynccontextmanager
     async def watch(self, *_, **__):
         self.refuse_while_away()
