@@ -7,6 +7,7 @@ A step calls `readiness.py` while etcd accepts writes, and `rescue_attempt.py` u
 - New objects fill it: `brakes/`.
 - It is full: `rescue/`.
 
-`sampler.py` reads the sizes and alarms, `contents.py` samples the values, and `incidents.py` records what was
-done. `writer_search.py` names the writer. `outlook.py` says what protection would absorb while it is off.
+`sampler.py` reads the sizes, alarms and /metrics into a `sample.py`, on which all decisions rest. `contents.py`
+samples the values, and `incidents.py` records what was done. `writer_search.py` names the writer. `outlook.py`
+says what protection would absorb while it is off.
 """

@@ -20,6 +20,7 @@ from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protector
 from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue.progress import LoggedProgress
+from etcdmaint.protection.sampler import ClusterSampler
 from etcdmaint.storage.room import value_sizes
 from tests.cluster.operators import until
 from tests.controlplane import scale
@@ -159,7 +160,8 @@ async def test_the_compaction_of_another_client_shows_from_its_start_to_its_end(
     etcd_cluster_factory,
 ):
     async with started(etcd_cluster_factory, scale.slow(5, keys=40), old=0) as store:
-        member, backends = store.member, BackendMetrics(store.clock)
+        member = store.member
+        backends = BackendMetrics(store.clock, ClusterSampler(store.clock))
 
         async def is_copying():
             async with asyncio.timeout(60):

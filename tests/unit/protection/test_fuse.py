@@ -16,7 +16,6 @@ from etcdmaint.health.room.fit import ValueSizes
 from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.early_compaction.growth import Retention
 from etcdmaint.protection.entry_sizes.past_writes import PastWrites
-from etcdmaint.protection.overload_finder import OverloadFinder
 from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
@@ -280,7 +279,7 @@ def test_the_writes_after_the_last_reading_count_with_the_fill(scene, monkeypatc
 
     async def main():
         await scene.grow(BOTH)
-        monkeypatch.setattr(OverloadFinder, "read_metrics", AsyncMock())
+        monkeypatch.setattr(type(await scene.connect()), "metrics", AsyncMock(return_value=None))
         return await fill(scene)
 
     assert timeless(main()) == reason

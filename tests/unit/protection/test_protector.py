@@ -60,7 +60,7 @@ async def test_a_quota_that_a_quick_restart_has_raised_is_known_at_the_next_samp
 async def test_the_leader_is_followed_unless_another_member_is_fuller(percent, followed):
     cluster = cluster_of(using(percent, 1, leader=2), using(50, 2, leader=2))
     found = await ClusterSampler(FakeClock()).sample(cluster, TARGET, everyone=False)
-    assert found.header.member_id == followed
+    assert found.fullest_id == followed
 
 
 @pytest.mark.parametrize(("size", "hurries"), [(1 << 20, True), (100, False)])

@@ -145,3 +145,13 @@ async def test_the_latest_changes_count_by_revision_and_as_far_as_they_were_read
     history = History(revision=9, compacted_revision=1, key_version=0, key_revision=None)
     monkeypatch.setattr(past_writes, "read_history", AsyncMock(return_value=history))
     assert await read_past_writes(AsyncMock()) == PastWrites(150, 8)
+
+
+def test_the_writes_since_a_time_between_two_samples_are_a_share_of_those_between_them():
+    """A page of /metrics that was read just before a sample already shows most of a burst."""
+    samples = Samples()
+    samples.take(100, MB)
+    samples.take(10, MB, times=100)
+    ages = 0, 1, 500, 501, 505
+    written = [samples.writes.bytes_since(samples.at - age) / MB for age in ages]
+    assert written == pytest.approx([0, 2, 1000, 1020, 1100])

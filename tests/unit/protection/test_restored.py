@@ -41,4 +41,4 @@ async def test_a_bumped_revision_does_not_contradict_the_stated_quota():
     sampler, stated = ClusterSampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
     for cluster in (cluster_of(using(101, db_size_quota=0)), bumped(50, 4, db_size_quota=0)):
         await sampler.sample(cluster, stated, everyone=False)
-    assert (sampler.quota_contradiction, sampler.sizes[1].quota) == ("", QUOTA)
+    assert (sampler.latest.quota_contradiction, sampler.sizes[1].quota) == ("", QUOTA)

@@ -136,7 +136,7 @@ def test_the_values_are_sampled_before_a_burst_also_without_the_rescue(scene, mo
 
 
 def test_pages_that_were_just_freed_do_not_rule_out_a_backup_that_is_seen(monkeypatch):
-    monkeypatch.setattr(SnapshotDetector, "_has_just_freed_pages", lambda _: True)
+    monkeypatch.setattr(SnapshotDetector, "_has_just_freed_pages", lambda *_: True)
     monkeypatch.setattr(
         GrowthMonitor,
         "seconds_until_full_in_snapshot",

@@ -18,11 +18,15 @@ from etcdmaint.protection.early_compaction.prevention import EarlyCompactionDriv
 from etcdmaint.protection.early_compaction.room import disk_bytes_beyond_quota
 from etcdmaint.protection.early_compaction.snapshots import CompactionStart
 from etcdmaint.protection.raft_log_guard import RaftLogGuard
+from etcdmaint.protection.sample import Sample
+from etcdmaint.protection.sampler import ClusterSampler
 from tests.unit.protection.early_compaction.planning import QUOTA, status
 from tests.unit.protection.parts import TARGET
 
 
-def prevention_of(deps, sampler):
+def prevention_of(deps, **sampled):
+    sampler = ClusterSampler(deps.clock)
+    sampler.latest = Sample(**sampled)
     return EarlyCompactionDriver(deps, sampler, RaftLogGuard(deps.clock, sampler))
 
 
@@ -32,7 +36,7 @@ def dependencies():
 
 async def test_a_reason_is_logged_once_until_the_quota_is_far_away_again():
     deps = Mock()
-    prevention = prevention_of(deps, Mock(sizes={}))
+    prevention = prevention_of(deps)
     logged = []
     for at, share in enumerate((0.5, 0.85, 0.85, 0.85, 0.5, 0.85)):
         prevention.growth.add(at, status(7, share * QUOTA), QUOTA)
@@ -56,7 +60,7 @@ async def test_only_new_objects_beside_little_history_forbid_a_risk(
         AsyncMock(return_value=(written, 9)),
     )
     sizes = MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)
-    prevention = prevention_of(dependencies(), Mock(sizes={0: sizes}))
+    prevention = prevention_of(dependencies(), sizes={0: sizes})
     prevention.monitor.history_bytes = history * QUOTA
     await prevention._new_objects.measure(Mock(), Mock(kubernetes_prefix="/registry"))
     assert prevention.growth.new_object_share == pytest.approx(share, abs=0.02)
@@ -68,8 +72,8 @@ async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(
         "etcdmaint.protection.early_compaction.new_objects.read_changes",
         AsyncMock(side_effect=TimeoutError),
     )
-    sampler = Mock(sizes={0: MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)}, alarms=())
-    prevention, little = prevention_of(dependencies(), sampler), []
+    sizes = MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)
+    prevention, little = prevention_of(dependencies(), sizes={0: sizes}), []
     prevention.monitor.history_bytes = 0.02 * QUOTA
     prevention.growth.add(0, status(1, 0.5 * QUOTA), QUOTA)
     for at, used, new_share in ((10, 0.85, 1.0), (11, 0.86, 0.0), (12, 0.93, 0.0)):
@@ -85,9 +89,9 @@ async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(
 )
 def test_without_metrics_pages_that_a_compaction_has_not_freed_count_as_held(left, age, holds):
     in_use = int((0.5 + left) * QUOTA)
-    prevention = prevention_of(dependencies(), Mock(sizes={1: MemberSizes(QUOTA, in_use, QUOTA)}))
+    prevention = prevention_of(dependencies(), sizes={1: MemberSizes(QUOTA, in_use, QUOTA)})
     prevention.monitor.snapshots.last_compaction = CompactionStart(-age, 0.5 * QUOTA)
-    assert prevention.monitor.snapshots.pins_pages_of(1) is holds
+    assert prevention.monitor.snapshots.pins_pages_of(prevention.monitor.sampler.latest, 1) is holds
 
 
 @pytest.mark.parametrize(
@@ -103,10 +107,10 @@ async def test_pages_that_were_not_freed_count_only_where_metrics_leave_a_snapsh
     page, left, holds
 ):
     in_use = int((0.5 + left) * QUOTA)
-    prevention = prevention_of(dependencies(), Mock(sizes={1: MemberSizes(QUOTA, in_use, QUOTA)}))
+    prevention = prevention_of(dependencies(), sizes={1: MemberSizes(QUOTA, in_use, QUOTA)})
     prevention.monitor.snapshots.last_compaction = CompactionStart(-60, 0.5 * QUOTA)
     await prevention.monitor.metrics.read(Mock(metrics=AsyncMock(return_value=page)), [1])
-    assert prevention.monitor.snapshots.pins_pages_of(1) is holds
+    assert prevention.monitor.snapshots.pins_pages_of(prevention.monitor.sampler.latest, 1) is holds
 
 
 @pytest.mark.parametrize(
@@ -117,9 +121,9 @@ def test_a_compaction_rules_out_a_snapshot_if_it_has_just_freed_pages_of_every_m
     other, age, has_freed
 ):
     sizes = {n: MemberSizes(QUOTA, int(s * QUOTA), QUOTA) for n, s in enumerate((0.48, other))}
-    prevention = prevention_of(dependencies(), Mock(sizes=sizes))
+    prevention = prevention_of(dependencies(), sizes=sizes)
     prevention.monitor.snapshots.last_compaction = CompactionStart(-age, 0.5 * QUOTA)
-    assert prevention.monitor.snapshots._has_just_freed_pages() is has_freed
+    assert prevention.monitor.snapshots._has_just_freed_pages(Sample(sizes=sizes)) is has_freed
 
 
 @pytest.mark.parametrize(
@@ -129,7 +133,7 @@ def test_a_compaction_rules_out_a_snapshot_if_it_has_just_freed_pages_of_every_m
 )
 async def test_only_members_that_have_shown_a_page_size_the_steps(before, now, answer):
     clock = Mock()
-    backends = BackendMetrics(clock)
+    backends = BackendMetrics(clock, ClusterSampler(clock))
     for at, shown in (0, before), (60, now):
         clock.monotonic.return_value = at
         pages = [MemberMetrics() if each in shown else None for each in (1, 2)]
@@ -144,15 +148,13 @@ def test_the_disk_of_a_member_that_does_not_answer_limits_the_copies():
             n: Host(volume=HostCapacity(v * QUOTA, SizeSource.POD))
             for n, v in enumerate(volumes, 1)
         }
-        sampler = Mock(
+        prevention = prevention_of(
+            dependencies(),
+            target=replace(TARGET, volume_size=None, hosts=hosts),
             sizes={1: MemberSizes(QUOTA // 2, QUOTA // 2, QUOTA)},
             observation=ClusterStatus(members=members, statuses={1: status(7, QUOTA // 2)}),
-            without_disproved_settings=lambda target: target,
+            fullest_id=1,
         )
-        prevention = prevention_of(dependencies(), sampler)
-        prevention.monitor.fullest_id = 1
-        return disk_bytes_beyond_quota(
-            prevention.monitor, replace(TARGET, volume_size=None, hosts=hosts)
-        )
+        return disk_bytes_beyond_quota(prevention.monitor)
 
     assert beyond_quota(8, 2) == beyond_quota(2) < beyond_quota(8, 8) == beyond_quota(8)

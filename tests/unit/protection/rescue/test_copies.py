@@ -58,9 +58,9 @@ async def test_values_are_counted_unless_all_bytes_in_use_fit(
 
 async def test_the_copies_of_the_compaction_and_the_defragmentation_are_not_added(monkeypatch):
     target = replace(TARGET, volume_size=11 * GIB)
-    judge, cluster = await judge_of(monkeypatch, 8, target)
+    judge, cluster, sample = await judge_of(monkeypatch, 8, target)
     live = live_data_of(estimate=LARGE.total_bytes, values=LARGE)
-    assert await judge.find_before_compaction(cluster, None, target, live, HEADROOM_LIMIT) is None
+    assert await judge.find_before_compaction(cluster, None, sample, live, HEADROOM_LIMIT) is None
 
 
 def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_says(monkeypatch):

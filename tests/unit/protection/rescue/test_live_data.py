@@ -126,9 +126,9 @@ async def test_before_the_compaction_a_count_only_confirms_an_obstacle(
     monkeypatch, estimate, volume, live, counted, reason
 ):
     target = replace(TARGET, volume_size=int(volume or TARGET.volume_size))
-    judge, cluster = await judge_of(monkeypatch, 8, target)
+    judge, cluster, sample = await judge_of(monkeypatch, 8, target)
     meter = live_data_of(estimate=estimate, counted=live * GIB)
-    found = await judge.find_before_compaction(cluster, None, target, meter, HEADROOM_LIMIT)
+    found = await judge.find_before_compaction(cluster, None, sample, meter, HEADROOM_LIMIT)
     assert (meter.measure.called, found and found.reason) == (counted, reason)
 
 
@@ -144,8 +144,8 @@ async def test_before_the_compaction_a_count_only_confirms_an_obstacle(
 async def test_after_the_compaction_it_counts_only_if_the_bytes_in_use_do_not_fit(
     monkeypatch, in_use, probes, live, counted, reason
 ):
-    judge, _ = await judge_of(monkeypatch, 8, probes=probes)
-    _, compacted = await judge_of(monkeypatch, in_use)
+    judge, _, _ = await judge_of(monkeypatch, 8, probes=probes)
+    _, compacted, _ = await judge_of(monkeypatch, in_use)
     count = AsyncMock(return_value=live * GIB)
     found = await judge.find_before_defrag(TARGET, HEADROOM_LIMIT, compacted, None, count)
     assert (count.called, found and found.reason) == (counted, reason)

@@ -37,9 +37,9 @@ async def test_it_counts_only_if_no_cheaper_bound_fits(
     monkeypatch, memory, live, heaviest, counted, reason
 ):
     target = replace(TARGET, memory_size=memory * GIB)
-    judge, cluster = await judge_of(monkeypatch, 8, target)
+    judge, cluster, sample = await judge_of(monkeypatch, 8, target)
     meter = live_data_of(estimate=live * GIB, batches=Batches(live * GIB, int(heaviest * GIB)))
-    found = await judge.find_before_compaction(cluster, None, target, meter, HEADROOM_LIMIT)
+    found = await judge.find_before_compaction(cluster, None, sample, meter, HEADROOM_LIMIT)
     assert (meter.batches.called, found and found.reason) == (counted, reason)
 
 

@@ -1,0 +1,57 @@
+"""All decisions share one reading of a member's /metrics, and a sample never changes. etcd is a stand-in."""
+
+import pytest
+
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.protection.sampler import ClusterSampler
+from tests.unit.clock import FakeClock
+from tests.unit.protection.parts import TARGET, cluster_of, using
+
+PAGE = MemberMetrics(keys=7)
+
+
+@pytest.fixture
+def clock():
+    return FakeClock(stepped=True)
+
+
+async def test_a_sample_keeps_what_it_showed(clock):
+    sampler, cluster = ClusterSampler(clock), cluster_of(using(10))
+    cluster.metrics.return_value = PAGE
+    first = await sampler.sample(cluster, TARGET, everyone=False)
+    shown = repr(first)
+    await sampler.sample(cluster_of(using(20)), TARGET, everyone=False)
+    await sampler.read_metrics(cluster, [1], "one", timeout=1)
+    sampler.forget_sizes()
+    assert repr(first) == shown
+
+
+@pytest.mark.parametrize(("seconds", "max_age", "reads"), [(0.5, 1, 1), (1, 1, 2), (200, 300, 1)])
+async def test_a_page_serves_every_purpose_that_accepts_its_age(clock, seconds, max_age, reads):
+    sampler, cluster = ClusterSampler(clock), cluster_of(using(10))
+    cluster.metrics.return_value = PAGE
+    await sampler.read_metrics(cluster, [1], "one", timeout=1)
+    await clock.advance(seconds)
+    sample = await sampler.read_metrics(cluster, [1], "another", timeout=1, max_age=max_age)
+    assert (sample.observation.metrics, cluster.metrics.await_count) == ({1: PAGE}, reads)
+
+
+async def test_a_missed_read_holds_back_only_its_own_purpose(clock):
+    sampler, cluster, reads = ClusterSampler(clock), cluster_of(using(10)), []
+    for seconds, purpose in (0, "one"), (9, "one"), (0, "another"), (1, "one"):
+        await clock.advance(seconds)
+        await sampler.read_metrics(cluster, [1], purpose, timeout=1)
+        reads.append(cluster.metrics.await_count)
+    assert reads == [1, 1, 2, 3]
+
+
+async def test_a_member_that_misses_a_read_keeps_its_last_page_with_its_age(clock):
+    sampler, cluster = ClusterSampler(clock), cluster_of(using(10))
+    cluster.metrics.side_effect = [PAGE, None]
+    await sampler.read_metrics(cluster, [1], "one", timeout=1)
+    await clock.advance(60)
+    sample = await sampler.read_metrics(cluster, [1], "one", timeout=1)
+    assert [
+        sample.with_metrics_since(clock.monotonic() - max_age).observation.metrics
+        for max_age in (59, 61)
+    ] == [{}, {1: PAGE}]
