@@ -1,7 +1,8 @@
 """Keeps an etcd cluster below its quota, and makes one that has reached it accept writes again.
 
 Begin with `protector.py`, which takes one step at a time. `service.py` repeats that without Kubernetes.
-A step calls `readiness.py` while etcd accepts writes, and `rescue_attempt.py` under NOSPACE.
+A step calls `readiness.py` while etcd accepts writes, and `outage.py` under NOSPACE. `standby.py` has what a
+rescue needs beforehand.
 
 - History fills etcd: `early_compaction/`.
 - New objects fill it: `brakes/`.

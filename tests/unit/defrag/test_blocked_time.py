@@ -8,9 +8,8 @@ from etcdmaint.cli.defrag.run import format_blocked_time
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.handlers.runtime.run_columns import blocked_column
-from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Process, World, timeless
-from tests.unit.protection.healers import Replica, client, heal
+from tests.unit.protection.healers import Healer, Replica, client, heal
 from tests.unit.protection.healers import prepared as prepared
 
 
@@ -44,12 +43,10 @@ def test_a_rescue_that_ends_with_an_error_has_blocked_its_members_too(prepared, 
 
     async def main():
         process = Replica(await prepared(), "a", holder="a")
-        healer = AutomaticRescuer(
-            process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
-        )
+        healer = Healer(process)
         with pytest.raises(MemberUnreachable):
             await heal(healer, client(process), MemberSizes(QUOTA, 0, QUOTA))
-        return healer.blocked_seconds
+        return healer.outage.blocked_seconds
 
     monkeypatch.setattr(Replica, "record", record)
     assert timeless(main()) == pytest.approx(3 * 20.0, abs=0.1)

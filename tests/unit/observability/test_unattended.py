@@ -13,7 +13,7 @@ from etcdmaint.defrag.cluster import metrics_retries
 from etcdmaint.defrag.duration.restarts import UNEXPLAINED_RESTART_MAX_AGE
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.scheduling import back_off
-from etcdmaint.protection.rescue import healer
+from etcdmaint.protection.rescue import backoff
 from tests.unit.observability.alerts import ROOT
 from tests.unit.observability.causes import CAUSES, DAY, HOUR, protection
 from tests.unit.observability.replica import WELL_FOR, scrapes
@@ -176,7 +176,7 @@ STATES = {
     "an obstacle": [Raises("EtcdProtectionCannotAct", "NoTickets")],
     "changing obstacles": [RaisesInTime("EtcdNotMaintained", changing_obstacles, 9 * HOUR)],
     "a hold": [Raises("EtcdProtectionHolds", "full")],
-    "a rescue's back-off": [Ends("A rescue waits", healer._LONGEST_BACKOFF_SECONDS)],
+    "a rescue's back-off": [Ends("A rescue waits", backoff.LONGEST_BACKOFF_SECONDS)],
     "a rescue has done harm": [NO_SPACE],
     "Starting": [Raises("EtcdProtectionUnknown", "a new spec")],
     "LiveDataUnknown": [Raises("EtcdProtectionUnknown", "no sample")],

@@ -2,6 +2,7 @@
 
 import contextlib
 from dataclasses import dataclass, replace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -10,7 +11,9 @@ from etcdmaint.defrag.locking.tickets import TICKETS_KEY, refill
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.protection.rescue import healer
+from etcdmaint.protection import standby
+from etcdmaint.protection.outage import Outage
+from etcdmaint.protection.sample import Sample
 from tests.unit.defrag.pretended import QUOTA, PretendedClient, Rival, now
 from tests.unit.protection.rescues import FakeHistory, full
 
@@ -48,7 +51,7 @@ def prepared(monkeypatch):
         for member in world.members.values():
             member.takes = 20.0
         world.nospace, world.awaits, history = True, 0, FakeHistory(world)
-        monkeypatch.setattr(healer, "ManualCompaction", lambda *_: history)
+        monkeypatch.setattr(standby, "ManualCompaction", lambda *_: history)
         return world
 
     return prepare
@@ -58,16 +61,54 @@ async def no_obstacle(*_):
     return None
 
 
+class Healer:
+    """One replica's outages, one after the other. The sample, the hold and the obstacles are stand-ins."""
+
+    def __init__(self, process, deps=None):
+        self._process = process
+        self._deps = deps or process.dependencies(wait_limit_seconds=0.0)
+        self.standby = standby.RescueStandby(self._deps)
+        self.obstacles = Mock()
+        self.outage = None
+
+    async def attempt(self, member, sizes):
+        self.outage = self.outage or Outage(
+            self._deps,
+            standby=self.standby,
+            hold=Mock(check=AsyncMock(return_value=None)),
+            obstacles=self.obstacles,
+            dialler=Mock(connect=self._process.connect),
+            find_brake=None,
+        )
+        sample = Sample(sizes={1: sizes}, fullest_id=1)
+        cluster = Mock(client=lambda _: member)
+        outcome = await self.outage.try_rescue(cluster, sample, is_allowed=True)
+        if outcome and outcome.status:
+            self._end_outage(was_forestalled=False)
+        return outcome
+
+    async def prepare(self, member, member_id, sizes):
+        """Take a step while etcd accepts writes."""
+        if self.outage:
+            self._end_outage(was_forestalled=True)
+        self.standby.presence.note_writes()
+        return await self.standby.prepare(member, member_id, sizes)
+
+    def _end_outage(self, *, was_forestalled):
+        self.standby.note_end_of_outage(was_forestalled=was_forestalled)
+        self.outage = None
+
+
 async def heal(one, member, sizes, find_obstacle=no_obstacle, find_remaining=no_obstacle):
     """Let a healer make one attempt, without a brake."""
-    return await one.heal(member, sizes, find_obstacle, None, find_remaining)
+    one.obstacles.find_before_compaction = find_obstacle
+    one.obstacles.find_before_defrag = find_remaining
+    return await one.attempt(member, sizes)
 
 
 async def keep_healing(world, name, until=3000):
     process = Replica(world, name, holder=name)
-    one = healer.AutomaticRescuer(
-        process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
-    )
+    one = Healer(process)
     outcomes = []
     while world.nospace and now() < until:
         with contextlib.suppress(EtcdmaintError):

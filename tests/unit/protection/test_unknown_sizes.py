@@ -113,7 +113,7 @@ def test_on_an_unknown_volume_no_rescue_begins_until_its_size_is_stated(scene, v
     async def main():
         state(scene, volume_size=volume)
         await scene.step(RESCUE)
-        offer = scene.protector._rescue_attempt.find_brake = AsyncMock(return_value=None)
+        offer = scene.protector._find_brake = AsyncMock(return_value=None)
         scene.writes.clear()
         assert (await fill(scene), scene.writes, offer.called) == ("SizeUnknown", [], False)
         assert "`etcdmaint rescue --volume-size=SIZE`" in scene.protector.condition.message

@@ -6,6 +6,7 @@ from collections import defaultdict
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout, WrongMember
+from etcdmaint.protection.outage import Outage
 from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue.activity import SHORT_TURN_SECONDS
 from tests.unit.defrag.pretended import QUOTA, now, timeless
@@ -113,11 +114,11 @@ def test_it_is_not_at_work_while_it_waits_for_members(scene, call, lost):
 @pytest.mark.parametrize(
     ("error", "goes_on"), [(RPCTimeout, True), (WrongMember, False), (PermissionDenied, False)]
 )
-def test_only_a_timeout_may_come_from_the_lack_of_cpu(scene, error, goes_on):
+def test_only_a_timeout_may_come_from_the_lack_of_cpu(scene, monkeypatch, error, goes_on):
     async def fail(*_):
         raise error("failed")
 
-    scene.protector._healer.heal = fail
+    monkeypatch.setattr(Outage, "_attempt_if_lock_is_free", fail)
     timeless(fill(scene))
     assert scene.protector.is_rescuing is goes_on
     for member in scene.world.members.values():
@@ -126,11 +127,11 @@ def test_only_a_timeout_may_come_from_the_lack_of_cpu(scene, error, goes_on):
     assert not scene.protector.is_rescuing
 
 
-def test_it_is_not_at_work_once_another_client_has_ended_the_outage(scene):
+def test_it_is_not_at_work_once_another_client_has_ended_the_outage(scene, monkeypatch):
     async def time_out(*_):
         raise RPCTimeout("no answer")
 
-    scene.protector._healer.heal = time_out
+    monkeypatch.setattr(Outage, "_attempt_if_lock_is_free", time_out)
     timeless(fill(scene))
     scene.world.nospace = False
     scene.use(0.1)

@@ -11,10 +11,17 @@ from etcdmaint.defrag.locking.tickets import HOLD_BELOW_TICKETS, TICKETS_RESERVE
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from tests.unit.defrag.lost_calls import LOST, writes
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Rival, now, timeless
-from tests.unit.protection.healers import TAKEOVER, Replica, client, heal, hold, keep_healing
+from tests.unit.protection.healers import (
+    TAKEOVER,
+    Healer,
+    Replica,
+    client,
+    heal,
+    hold,
+    keep_healing,
+)
 from tests.unit.protection.healers import prepared as prepared
 
 FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
@@ -22,9 +29,7 @@ FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
 
 def healer_of(world):
     process = Replica(world, "a", holder="a")
-    return process, AutomaticRescuer(
-        process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
-    )
+    return process, Healer(process)
 
 
 @LOST
@@ -66,7 +71,7 @@ def test_a_ticket_that_could_not_be_released_goes_at_the_next_step(
         monkeypatch.setattr(PretendedClient, "txn", txn)
         world.nospace, member = full_again, client(process)
         await (heal(healer, member, FULL) if full_again else healer.prepare(member, 1, SMALL))
-        assert (world.nospace, world.ticket_holder, healer.take_unreported_action()) == (
+        assert (world.nospace, world.ticket_holder, healer.standby.take_unreported_action()) == (
             False,
             None,
             "",
@@ -104,7 +109,7 @@ async def reports(prepared, releases_after, sizes=SMALL):
     releasing, said = asyncio.create_task(release()), []
     for each in (SMALL, sizes, sizes):
         await healer.prepare(client(process), 1, each)
-        said.append(healer.take_unreported_action())
+        said.append(healer.standby.take_unreported_action())
         await asyncio.sleep(15)
     await releasing
     return ["has not reported it" in each for each in said]
@@ -160,7 +165,7 @@ def test_a_healer_that_another_overtakes_during_its_checks_reports_no_refusal(
         process, healer = healer_of(world)
         others = []
 
-        async def find_obstacle():
+        async def find_obstacle(*_):
             others.append(asyncio.create_task(keep_healing(world, "b")))
             while not world.members[3].busy:
                 await process.sleep(0.1)
@@ -169,7 +174,7 @@ def test_a_healer_that_another_overtakes_during_its_checks_reports_no_refusal(
             return None
 
         outcome = await heal(healer, client(process), FULL, find_obstacle)
-        assert (outcome, healer.is_overtaken) == (None, True)
+        assert (outcome, healer.outage.is_overtaken) == (None, True)
         assert await others[0] == ["Rescued"]
 
     timeless(main())
@@ -195,6 +200,9 @@ def test_its_own_ticket_for_a_member_in_flight_does_not_overtake_a_healer(prepar
         process, healer = healer_of(world)
         refusal = await heal(healer, client(process), FULL)
         assert (refusal.status, world.ticket_holder) == (False, process), refusal
-        assert (await heal(healer, client(process), FULL), healer.is_overtaken) == (None, False)
+        assert (await heal(healer, client(process), FULL), healer.outage.is_overtaken) == (
+            None,
+            False,
+        )
 
     timeless(main())

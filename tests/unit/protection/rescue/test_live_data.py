@@ -15,12 +15,11 @@ from etcdmaint.keyspace import Keyspace
 from etcdmaint.protection.contents import ValueSizeCache
 from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue import live_data
-from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from etcdmaint.storage.room import value_sizes
 from tests.unit.clock import FakeClock
 from tests.unit.defrag.pretended import QUOTA, Rival, now, timeless
 from tests.unit.protection.full_member import FullMember, judge_of, live_data_of
-from tests.unit.protection.healers import TAKEOVER, Replica, client, heal
+from tests.unit.protection.healers import TAKEOVER, Healer, Replica, client, heal
 from tests.unit.protection.healers import prepared as prepared
 from tests.unit.protection.parts import GIB, SHORT_PROBE, TARGET, cluster_of, rescuer, using
 from tests.unit.protection.protected import Protected
@@ -164,9 +163,7 @@ def test_an_obstacle_that_shows_late_stops_the_defragmentation(prepared, keeps_h
             process.target = replace(process.target, volume_size=20 * QUOTA)
             for member in world.members.values():
                 member.in_use = QUOTA // 4
-        one = AutomaticRescuer(
-            process.dependencies(wait_limit_seconds=0.0), process.connect, lambda: None
-        )
+        one = Healer(process)
         found = await heal(one, client(process), MemberSizes(QUOTA, 0, QUOTA), find_remaining=find)
         assert found.reason == "TurnTooLong"
         assert ("History was dropped" not in found.message) == keeps_history

@@ -13,12 +13,11 @@ from etcdmaint.health.room.batches import Batches, LiveBatches
 from etcdmaint.health.room.members import read_members
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
 from etcdmaint.protection.readiness import AllowedActions
-from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from etcdmaint.protection.rescue.memory import why_memory_may_run_out
 from tests.unit.clock import FakeClock
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
 from tests.unit.protection.full_member import judge_of, live_data_of
-from tests.unit.protection.healers import Replica, client, heal, keep_healing
+from tests.unit.protection.healers import Healer, Replica, client, heal, keep_healing
 from tests.unit.protection.healers import prepared as prepared
 from tests.unit.protection.parts import GIB, TARGET, cluster_of, rescuer, using
 from tests.unit.protection.restarting import beside, by_a_person, in_its_turn
@@ -60,7 +59,7 @@ async def heal_with(world, memory, heaviest):
     replica.target = replace(replica.target, memory_size=memory and memory * MIB)
     count = AsyncMock(return_value=LiveBatches(Batches(100 * MIB, heaviest * MIB), 0))
     deps = replace(replica.dependencies(wait_limit_seconds=0.0), count_batches=count)
-    one = AutomaticRescuer(deps, replica.connect, lambda: None)
+    one = Healer(replica, deps)
     outcome = await heal(one, client(replica), MemberSizes(QUOTA, 0, QUOTA))
     await asyncio.sleep(1000)
     if world.nospace:
@@ -113,7 +112,7 @@ def test_a_death_in_an_earlier_outage_ends_no_rescue(prepared):
         replica = Replica(world, "a", holder="a")
         replica.target = replace(replica.target, memory_size=None)
         deps = replica.dependencies(wait_limit_seconds=0.0)
-        one = AutomaticRescuer(deps, replica.connect, lambda: None)
+        one = Healer(replica, deps)
         full = MemberSizes(QUOTA, 0, QUOTA)
         async with beside(in_its_turn(world, world.members[2], 1, 30)):
             assert (await heal(one, client(replica), full)).reason == "InsufficientMemory"

@@ -19,7 +19,6 @@ from etcdmaint.errors import ConnectionLost, EtcdError
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
 from etcdmaint.health.control_plane.probes import Probe, Probes
 from etcdmaint.protection.brakes.late_brake import BrakeOutcome, LateBrake
-from etcdmaint.protection.rescue.healer import AutomaticRescuer
 from tests.unit.defrag.pretended import (
     QUOTA,
     PretendedClient,
@@ -28,7 +27,7 @@ from tests.unit.defrag.pretended import (
     now,
     timeless,
 )
-from tests.unit.protection.healers import Replica, client, heal, keep_healing
+from tests.unit.protection.healers import Healer, Replica, client, heal, keep_healing
 from tests.unit.protection.healers import prepared as prepared
 from tests.unit.protection.rescues import full
 from tests.unit.protection.restarting import beside, by_a_person, in_its_turn, sizes
@@ -167,9 +166,7 @@ def test_a_member_that_its_probe_kills_is_not_killed_again_when_it_returns_full(
         victim.takes = 100.0
         for each in (world.members[1], world.members[3]):
             each.takes = 1.0
-        one = AutomaticRescuer(
-            replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None
-        )
+        one = Healer(replica)
         sizes = MemberSizes(QUOTA, 0, QUOTA)
         async with beside(in_its_turn(world, victim, 22, 100, times=5)):
             assert (await heal(one, client(replica), sizes)).reason == "Rescued"
@@ -295,9 +292,7 @@ def test_it_is_not_rescued_while_a_member_out_of_reach_arms_the_alarm(
         world = await prepared()
         world.tells, replica = tells, Replica(world, "a", holder="a")
         cut_off = CutOff(world, monkeypatch, room)
-        one = AutomaticRescuer(
-            replica.dependencies(wait_limit_seconds=0.0), replica.connect, lambda: None
-        )
+        one = Healer(replica)
 
         async def protect(seconds):
             end, outcomes = now() + seconds, []
@@ -341,9 +336,7 @@ class Outages:
     def __init__(self, world):
         self._world = world
         self._replica = Replica(world, "a", holder="a")
-        self._healer = AutomaticRescuer(
-            self._replica.dependencies(wait_limit_seconds=0.0), self._replica.connect, lambda: None
-        )
+        self._healer = Healer(self._replica)
         self._sizes = [(each, each.db_size, each.in_use) for each in world.members.values()]
         world.leader = 3
 
