@@ -29,6 +29,7 @@ from etcdmaint.protection.reasons import NotProtected
 from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.clusters import looks
 from tests.unit.observability.replica import GIB, MEMBER, NOW, WELL_FOR, stamp
+from tests.unit.protection.parts import sampled
 
 HOUR, DAY = 60, 24 * 60
 
@@ -80,7 +81,7 @@ def holds(*, is_full, is_urgent=False):
     def happens(it):
         it.protector._log_guard._hold = Mock()
         it.protector._prevention = Mock(is_quota_near=is_urgent)
-        it.protector.sampler.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
+        sampled(it.protector, alarms=frozenset([AlarmKind.NOSPACE] * is_full))
 
     return happens
 
@@ -129,7 +130,7 @@ async def watches_end(it):
 
 def cut_off_without_a_leader(it):
     it.sample()
-    it.protector.sampler.sizes.clear()
+    it.protector.sampler.forget_sizes()
     it.protected.etcd.client, it.protected.etcd.error = None, MemberUnreachable("no answer")
 
 
@@ -151,8 +152,8 @@ def loses_members(count, *, is_full=False):
         # These members differ in quota and release.
         found.checks = tuple(each for each in found.checks if not each.name.startswith("Same"))
         found.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
-        it.protector.sampler.observation = seen
-        it.protector.sampler.sizes = dict.fromkeys(answers, MemberSizes(GIB // 8, GIB // 8, GIB))
+        sampled(it.protector, observation=seen)
+        sampled(it.protector, sizes=dict.fromkeys(answers, MemberSizes(GIB // 8, GIB // 8, GIB)))
         it.protect(False, error.reason)
 
     return happens

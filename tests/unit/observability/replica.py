@@ -26,6 +26,7 @@ from etcdmaint.observability import gateway, metrics
 from etcdmaint.observability.protection import show_protection, show_sizes
 from etcdmaint.storage.frames.gateway_keys import GatewayKeys
 from tests.unit.kube.fakes import FakeApi
+from tests.unit.protection.parts import sampled
 
 WELL_FOR = 20 * 60
 NOW = datetime.fromtimestamp(WELL_FOR, UTC)
@@ -110,8 +111,8 @@ class Replica:
         self.lead(False)
         self.connections.set_leaderless(True)
         self.protected.etcd.client = Mock(members=range(members))
-        self.protector.sampler.sizes[MEMBER] = MemberSizes(GIB, in_use, GIB)
-        self.protector.sampler.alarms = frozenset(alarms)
+        sampled(self.protector, sizes={MEMBER: MemberSizes(GIB, in_use, GIB)})
+        sampled(self.protector, alarms=frozenset(alarms))
 
     def protect(self, status, reason):
         self.protector.condition = Condition(status, reason, "")
@@ -138,7 +139,7 @@ class Replica:
         labels = "", "etcd", KIND
         sampler = self.protector.sampler
         show_protection(self.protector, self.protector.condition, *labels)
-        show_sizes(sampler, Mock(members=sampler.observation.members), *labels)
+        show_sizes(sampler, Mock(members=sampler.latest.observation.members), *labels)
 
     def scrape(self):
         """The value of each series, by its name and its sorted labels."""

@@ -8,6 +8,7 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.check_result import CheckName
 from tests.unit.observability.causes import HOUR, loses_members, runs_protect
 from tests.unit.observability.stories import firing, labelled, page
+from tests.unit.protection.parts import sampled
 
 pytestmark = pytest.mark.slow
 
@@ -28,11 +29,14 @@ def has_a_learner(it):
     """Two of three members answer, and only one of two voters."""
     runs_protect(it)
     sampler = it.protector.sampler
-    first, *others = sampler.observation.members
-    statuses = dict(sampler.observation.statuses)
+    first, *others = sampler.latest.observation.members
+    statuses = dict(sampler.latest.observation.statuses)
     statuses[first.id] = replace(statuses[first.id], is_learner=True)
     members = (replace(first, is_learner=True), *others)
-    sampler.observation = replace(sampler.observation, members=members, statuses=statuses)
+    sampled(
+        it.protector,
+        observation=replace(sampler.latest.observation, members=members, statuses=statuses),
+    )
 
 
 SCENES = {

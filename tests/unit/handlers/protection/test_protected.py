@@ -17,6 +17,7 @@ from etcdmaint.protection.protector import Protector
 from tests.unit.clock import settle
 from tests.unit.handlers.etcds import World
 from tests.unit.handlers.scraping import LABELS, shown
+from tests.unit.protection.parts import sampled
 
 
 class Protecting(World):
@@ -38,7 +39,8 @@ async def world():
     world = Protecting()
     await world.edit(1)
     protector = world.it.protector
-    protector.step, protector.sampler.sizes = AsyncMock(return_value=15.0), dict.fromkeys(range(3))
+    protector.step = AsyncMock(return_value=15.0)
+    sampled(protector, sizes=dict.fromkeys(range(3)))
     protector.condition = Condition(True, "Protected", "")
     assert await world.step() is True
     return world

@@ -17,6 +17,7 @@ from etcdmaint.handlers.runtime.precedence import MAX_DELAY_SECONDS
 from etcdmaint.health.measurement import Measurement, unreachable
 from etcdmaint.protection.readiness import AllowedActions
 from tests.unit.observability.replica import Replica, stamp
+from tests.unit.protection.parts import sampled
 
 REF = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
 SILENT = MemberUnreachable("no answer")
@@ -94,7 +95,7 @@ def test_an_etcd_that_fell_silent_in_a_burst_is_dialled(replica):
 
 
 def test_nothing_waits_for_an_etcd_that_protection_last_saw_full(replica):
-    replica.protector.sampler.alarms = frozenset({AlarmKind.NOSPACE})
+    sampled(replica.protector, alarms=frozenset({AlarmKind.NOSPACE}))
     replica.protector.note_unreachable(Condition(False, SILENT.reason, ""))
     assert replica.waiting() == set()
 
@@ -137,7 +138,7 @@ def test_a_run_waits_for_a_minute_in_all(replica):
 
 @pytest.mark.parametrize("is_full", [False, True])
 async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replica, is_full):
-    replica.protector.sampler.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
+    sampled(replica.protector, alarms=frozenset([AlarmKind.NOSPACE] * is_full))
     monitor = replica.protected.etcd
     monitor._deps = Mock(clock=replica.operator._clock, clusters=AsyncMock())
     acquire = monitor._dialer.acquire = AsyncMock(side_effect=SILENT)
@@ -191,5 +192,5 @@ async def test_a_member_is_in_its_turn_during_a_run_or_a_rescue_that_overlaps_th
     for seconds in (1, -1):
         protector.acted_at[IncidentType.NO_SPACE] = began + timedelta(seconds=seconds)
         assert is_in_turn() is (seconds > 0)
-    protector.sampler.alarms = frozenset({AlarmKind.NOSPACE})
+    sampled(protector, alarms=frozenset({AlarmKind.NOSPACE}))
     assert is_in_turn()
