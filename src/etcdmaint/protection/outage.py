@@ -108,6 +108,8 @@ class Outage:
 
         self.hold = hold
         self.activity = RescueActivity(deps.clock)
+        self.final_refusal: Condition | None = None
+        """Why no further attempt is made, once the rescue has given up."""
         self.has_sought_lock = False
         """Whether an attempt has come as far as the lock."""
         self.is_overtaken = False
@@ -325,7 +327,10 @@ class Outage:
         self._live_data.defragmented = (
             rescued.ending is RunOutcome.ALARM_LEFT and not rescued.disarmed
         )
-        return self._conclude(rescue, rescued)
+        outcome = self._conclude(rescue, rescued)
+        if self._backoff.has_given_up:
+            self.final_refusal = outcome
+        return outcome
 
     def _conclude(self, rescue: Rescue, rescued: RescueOutcome) -> Condition | None:
         """Adjust the back-off to the outcome. Return the new condition, or None if it is unchanged."""

@@ -53,13 +53,13 @@ def test_a_rescue_that_has_given_up_is_tried_in_the_next_outage(scene):
     assert timeless(main()) == "Rescued"
 
 
-def test_it_is_not_tried_again_after_a_pause_within_the_same_outage(scene):
+def test_after_a_pause_within_the_same_outage_it_still_has_given_up_and_says_why(scene):
     async def main():
         await give_up(scene)
         asked = [each.asked for each in scene.world.members.values()]
         await step_while_paused(scene)
         await scene.sleep(3600)
-        await scene.step(RESCUE)
+        assert await scene.step(RESCUE) == "NoDiskSpace"
         assert [each.asked for each in scene.world.members.values()] == asked
 
     timeless(main())
