@@ -93,6 +93,7 @@ nav:
       - benchmarks/compression.md
   - For contributors:
       - contributors/run.md
+      - contributors/protection.md
       - contributors/release.md
       - contributors/check-another-implementation.md
       - decisions/README.md
