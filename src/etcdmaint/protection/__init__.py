@@ -7,6 +7,7 @@ rescue needs beforehand.
 - History fills etcd: `early_compaction/`.
 - New objects fill it: `brakes/`.
 - It is full: `rescue/`.
+- A command compacts it: `requested_compaction/`.
 
 `sampler.py` reads the sizes, alarms and /metrics into a `sample.py`, on which all decisions rest. `contents.py`
 samples the values, and `incidents.py` records what was done. `writer_search.py` names the writer. `outlook.py`
