@@ -194,8 +194,8 @@ bench: doctor install ## Run the benchmarks
 fuzz: install ## Fuzz everything that decodes what is stored: MINUTES=n
 	@$(BIN)/python -m tests.fuzz --minutes $(MINUTES)
 
-docs: install ## Generate the reference pages
-	@for page in cli_reference crd_reference metrics_reference; do \
+docs: install ## Generate the CRDs, their copies in the chart, and the reference pages
+	@for page in crds chart_crds chart_schema cli_reference crd_reference metrics_reference; do \
 		$(BIN)/python -m scripts.generate.$$page || exit; done
 
 .venv-site/.installed: requirements/site.txt

@@ -1,4 +1,9 @@
-from scripts.generate import crd_reference
+from scripts.generate import crd_reference, crds
+
+
+def test_the_crds_are_what_the_models_say() -> None:
+    found = {path: path.read_text("utf-8") for path in crds.files()}
+    assert found == crds.files(), "run `make docs`"
 
 
 def test_the_reference_page_is_what_the_crds_say() -> None:
