@@ -21,7 +21,7 @@ import yaml
 from pydantic.fields import FieldInfo
 
 from etcdmaint.api.crd_schema import STORED_DEFAULT, InCrd
-from etcdmaint.api.custom_resources import brake, defrag, defrag_policy
+from etcdmaint.api.custom_resources import brake, connection, defrag, defrag_policy
 from etcdmaint.api.names import Resource
 from etcdmaint.api.schema import Model, StatusModel, wire_name
 from scripts.generate.page import write_or_check
@@ -48,6 +48,7 @@ KINDS = (
         defrag_policy.EtcdDefragPolicy,
         defrag_policy.EtcdDefragPolicyStatus,
     ),
+    Kind(connection.ETCD_CONNECTIONS, connection.EtcdConnection, connection.EtcdConnectionStatus),
 )
 
 _KEYWORDS = {

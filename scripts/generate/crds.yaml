@@ -92,6 +92,63 @@ kinds:
         description: Whether the policy is suspended.
         priority: 1
         jsonPath: .spec.suspend
+  EtcdConnection:
+    shortNames: [ec]
+    columns:
+      - name: Reachable
+        type: string
+        description: Whether every member answers.
+        jsonPath: .status.conditions[?(@.type=="Reachable")].status
+      - name: Healthy
+        type: string
+        description: Whether a run could start now.
+        jsonPath: .status.conditions[?(@.type=="Healthy")].status
+      - name: Size
+        type: string
+        description: The size of the fullest member's file.
+        jsonPath: .status.size
+      - name: Quota-Used
+        type: string
+        description: That file's share of the quota.
+        jsonPath: .status.quotaUsed
+      - name: Last-Incident
+        type: string
+        description: The last incident that quota protection has recorded.
+        jsonPath: .status.incidents[-1:].type
+      - name: Incident-Age
+        type: date
+        description: When that incident was last seen.
+        jsonPath: .status.incidents[-1:].lastSeenAt
+      - name: Protected
+        type: string
+        description: Whether quota protection can act, or Off.
+        jsonPath: .status.protected
+      - name: Compacting
+        type: string
+        description: Whether old revisions are compacted.
+        jsonPath: .status.conditions[?(@.type=="Compacting")].status
+      - name: Measured
+        type: date
+        description: The age of the other columns. Above 15 minutes, no operator updates them.
+        jsonPath: .status.measuredAt
+      - name: Age
+        type: date
+        jsonPath: .metadata.creationTimestamp
+      - name: Forecast
+        type: string
+        description: When the size in use reaches the quota.
+        priority: 1
+        jsonPath: .status.forecast.inUse
+      - name: Certificate-Expires
+        type: string
+        description: When etcd stops accepting the client certificate.
+        priority: 1
+        jsonPath: .status.clientCertificateExpires
+      - name: Message
+        type: string
+        description: What is wrong.
+        priority: 1
+        jsonPath: .status.message
 
 # A row of status.conditions, as metav1.Condition defines it. The models keep conditions as dicts.
 condition:
