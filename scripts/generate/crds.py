@@ -21,7 +21,7 @@ import yaml
 from pydantic.fields import FieldInfo
 
 from etcdmaint.api.crd_schema import STORED_DEFAULT, InCrd
-from etcdmaint.api.custom_resources import brake, connection, defrag, defrag_policy
+from etcdmaint.api.custom_resources import brake, compression, connection, defrag, defrag_policy
 from etcdmaint.api.names import Resource
 from etcdmaint.api.schema import Model, StatusModel, wire_name
 from scripts.generate.page import write_or_check
@@ -49,6 +49,12 @@ KINDS = (
         defrag_policy.EtcdDefragPolicyStatus,
     ),
     Kind(connection.ETCD_CONNECTIONS, connection.EtcdConnection, connection.EtcdConnectionStatus),
+    Kind(
+        compression.COMPRESSIONS,
+        compression.StorageCompressionConfiguration,
+        compression.StorageCompressionStatus,
+    ),
+    Kind(brake.ETCD_BRAKES, brake.Brake, None),
 )
 
 _KEYWORDS = {

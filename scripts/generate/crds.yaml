@@ -149,6 +149,82 @@ kinds:
         description: What is wrong.
         priority: 1
         jsonPath: .status.message
+  StorageCompressionConfiguration:
+    shortNames: [scconf]
+    columns:
+      - name: Status
+        type: string
+        description: Ready, or the reason why the object is not.
+        jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      - name: Phase
+        type: string
+        description: The phase of the migration.
+        jsonPath: .status.migration.phase
+      - name: Progress
+        type: string
+        description: How many resources are migrated, of how many.
+        jsonPath: .status.migration.progress
+      - name: Saved
+        type: string
+        description: What compression saved at the last audit.
+        jsonPath: .status.lastAudit.saved
+      - name: Damaged
+        type: string
+        description: Whether the last audit found values that cannot be read.
+        jsonPath: .status.conditions[?(@.type=="Damaged")].status
+      - name: Audited
+        type: date
+        description: When the stored values were last counted.
+        jsonPath: .status.lastAudit.completedAt
+      - name: Age
+        type: date
+        jsonPath: .metadata.creationTimestamp
+      - name: Valid
+        type: string
+        description: Whether an API server would accept the policy.
+        priority: 1
+        jsonPath: .status.conditions[?(@.type=="Valid")].status
+      - name: Published
+        type: string
+        description: Whether the ConfigMap has it.
+        priority: 1
+        jsonPath: .status.conditions[?(@.type=="Published")].status
+      - name: Converged
+        type: string
+        description: Whether all API servers, or all gateways, apply the policy.
+        priority: 1
+        jsonPath: .status.conditions[?(@.type=="Converged")].status
+      - name: Message
+        type: string
+        description: The message of the Ready condition.
+        priority: 1
+        jsonPath: .status.conditions[?(@.type=="Ready")].message
+  EtcdBrake:
+    shortNames: [edb]
+    columns:
+      - name: Resource
+        type: string
+        description: The resource of which no new objects are admitted.
+        jsonPath: .spec.resource
+      - name: Namespace
+        type: string
+        description: The namespace to which the brake is limited.
+        jsonPath: .spec.namespace
+      - name: User
+        type: string
+        description: The user to whom the brake is limited.
+        jsonPath: .spec.user
+      - name: Manager
+        type: string
+        description: The field manager to which the brake is limited.
+        jsonPath: .spec.manager
+      - name: Until
+        type: string
+        description: When the brake ends.
+        jsonPath: .spec.until
+      - name: Age
+        type: date
+        jsonPath: .metadata.creationTimestamp
 
 # A row of status.conditions, as metav1.Condition defines it. The models keep conditions as dicts.
 condition:

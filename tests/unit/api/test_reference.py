@@ -2,7 +2,7 @@ from scripts.generate import crd_reference, crds
 
 
 def test_the_crds_are_what_the_models_say() -> None:
-    found = {path: path.read_text("utf-8") for path in crds.files()}
+    found = {path: path.read_text("utf-8") for path in crds.CRDS.glob("*.yaml")}
     assert found == crds.files(), "run `make docs`"
 
 
