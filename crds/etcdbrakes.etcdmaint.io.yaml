@@ -20,8 +20,12 @@ spec:
       additionalPrinterColumns:
         - name: Resource
           type: string
-          description: The resource of which no new objects are admitted.
+          description: The resource that is braked.
           jsonPath: .spec.resource
+        - name: Operation
+          type: string
+          description: Update for a brake on updates. Any other denies new objects.
+          jsonPath: .spec.operation
         - name: Namespace
           type: string
           description: The namespace to which the brake is limited.
@@ -44,8 +48,8 @@ spec:
       schema:
         openAPIV3Schema:
           description: >-
-            Denies the creation of objects of one resource until a given time, so that they do not fill etcd.
-            Updates and deletions stay allowed. Delete it to lift it.
+            Denies new objects of one resource, or one field manager's updates of it, until a given time,
+            so that they do not fill etcd. Deletions stay allowed. Delete it to lift it.
           type: object
           required: [spec]
           properties:
@@ -59,9 +63,13 @@ spec:
               type: object
             spec:
               description: >-
-                Which new objects are denied. A request must match all fields that are set.
+                Which requests are denied. A request must match all fields that are set.
               type: object
               required: [resource, until]
+              x-kubernetes-validations:
+                - rule: >-
+                    !has(self.operation) || self.operation != 'Update' || has(self.manager)
+                  message: a brake on updates needs a manager
               properties:
                 resource:
                   description: >-
@@ -88,6 +96,13 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 128
+                operation:
+                  description: >-
+                    Create denies new objects, as does an absent field. Update denies the changes that the
+                    field manager makes to objects and their status. It needs manager, and the chart value
+                    brake.updates or brake.runawayWriters.
+                  type: string
+                  enum: [Create, Update]
                 until:
                   description: >-
                     When the brake ends. The API server's clock decides, so no operator has to run.

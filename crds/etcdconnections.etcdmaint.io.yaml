@@ -804,6 +804,10 @@ spec:
                       manager:
                         description: The field manager to which it is limited.
                         type: string
+                      operation:
+                        description: Update for a brake on updates. Absent for one on new objects.
+                        type: string
+                        enum: [Create, Update]
                       state:
                         description: >-
                           Lifted means that a person has deleted it, and the operator does not brake this

@@ -36,7 +36,7 @@ def _template(path: Path, values: dict[str, dict[str, object]]) -> str:
     switch = kind[0].lower() + kind[1:]
     # Brakes come and go with their admission policy: none may outlast it and return with a later install.
     enabled, keep = (
-        ("and .Values.brake.enabled .Values.crds.etcdBrake.install", "")
+        ('and (include "etcdmaint.hasBrakes" .) .Values.crds.etcdBrake.install', "")
         if kind == "EtcdBrake"
         else (f".Values.crds.{switch}.install", _KEEP)
     )

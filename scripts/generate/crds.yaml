@@ -204,8 +204,12 @@ kinds:
     columns:
       - name: Resource
         type: string
-        description: The resource of which no new objects are admitted.
+        description: The resource that is braked.
         jsonPath: .spec.resource
+      - name: Operation
+        type: string
+        description: Update for a brake on updates. Any other denies new objects.
+        jsonPath: .spec.operation
       - name: Namespace
         type: string
         description: The namespace to which the brake is limited.

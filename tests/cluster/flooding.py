@@ -31,6 +31,7 @@ PATHS = {
 }
 _USERS = {"scanner": (), "shop": (), OPERATOR: ()}
 _CRD = crd_of("Report", "example.com")
+_CRD["spec"]["versions"][0]["subresources"] = {"status": {}}
 
 
 def body_of(resource, namespace, size, **metadata):
@@ -58,13 +59,14 @@ class Client:
         self.headers["Authorization"] = f"Bearer {token['token']}"
         self.user, self.answers, self.message = user, Counter(), ""
 
-    def send(self, method, path, body=None):
+    def send(self, method, path, body=None, content_type=""):
         """Return the status; `message` has the answer."""
+        headers = self.headers | ({"Content-Type": content_type} if content_type else {})
         # The API server closes a connection that has been idle for 90 seconds.
         if self.link.sock and select.select([self.link.sock], [], [], 0)[0]:
             self.link.close()
         try:
-            self.link.request(method, path, body and json.dumps(body), self.headers)
+            self.link.request(method, path, body and json.dumps(body), headers)
             answer = self.link.getresponse()
             status, self.message = answer.status, answer.read().decode()
         except (OSError, http.client.HTTPException) as error:

@@ -98,15 +98,20 @@ compression:
 
 brake:
   # -- Install the CRD EtcdBrake and the admission policy that enforces it, for `etcdmaint brake`. Only one
-  # release in a cluster can do this. Turning it off lifts and deletes every brake.
+  # release in a cluster can do this. Turning it and the next two off lifts and deletes every brake.
   enabled: false
+  # -- Like `enabled`, and the policy also sees updates, for `etcdmaint brake --updates`.
+  updates: false
+  # -- Like `updates`, and the operator brakes a controller whose updates would fill etcd. It needs no list of
+  # resources.
+  runawayWriters: false
   # -- Resources whose floods the operator brakes by itself, such as events or reports.example.com. A legitimate
-  # rollout of one looks like a flood. Empty: the operator gets no right to set a brake.
+  # rollout of one looks like a flood. Empty: the operator may not deny new objects.
   resources: []
   # -- How long an automatic brake lasts, from 1m to 24h. It is renewed while it is needed.
   duration: 10m
   # -- Keep the admission policy to these resources and those of `resources`. No other can then be braked, and
-  # the policy has no effect on their creation. Empty: every resource can be braked.
+  # the policy has no effect on their creation or update. Empty: every resource can be braked.
   policyResources: []
 
 crds:
@@ -123,7 +128,7 @@ crds:
   storageCompressionConfiguration:
     install: true
   etcdBrake:
-    # -- Applies with brake.enabled. With false, the brakes outlast the release, and deny nothing without it.
+    # -- Applies if brakes are on. With false, the brakes outlast the release, and deny nothing without it.
     install: true
 
 operator:

@@ -1,18 +1,28 @@
 """The admission policy for brakes and `etcdmaint brake`, on a real API server."""
 
 import asyncio
+import contextlib
 import json
+import random
 import shlex
 from datetime import UTC, datetime, timedelta
 
 import pytest
 import yaml
 
-from etcdmaint.api.custom_resources.brake import NEVER_BRAKED, Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import (
+    COMMON_MANAGERS,
+    NEVER_BRAKED,
+    SPARED_MANAGERS,
+    Brake,
+    BrakeOperation,
+    BrakeScope,
+    operator_may_brake_updates,
+)
 from etcdmaint.handlers.protection.ended_brakes import count_ended
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi
-from etcdmaint.protection.brakes.objects import delete_if_ended
+from etcdmaint.protection.brakes.objects import delete_if_ended, read_policy
 from tests.cluster import chart
 from tests.cluster.flooding import BRAKES, OPERATOR, PATHS, REPORTS, Scene
 from tests.cluster.operators import until
@@ -21,11 +31,15 @@ from tests.etcd.commandline import PatientCommandLine, endpoints
 pytestmark = pytest.mark.cluster
 
 LISTED = f"--set=brake.resources={{{REPORTS},secrets}}"
+RUNAWAYS = "--set=brake.runawayWriters=true"
+MAPS = PATHS["configmaps"].format("shop")
+WRITER = "price-sync"
+REPORT = {"apiVersion": "example.com/v1", "kind": "Report"}
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Scene(tmp_path_factory.mktemp("brake"), 32 << 20, LISTED) as scene:
+    with Scene(tmp_path_factory.mktemp("brake"), 32 << 20, LISTED, RUNAWAYS) as scene:
         yield scene
 
 
@@ -49,6 +63,48 @@ def brake(scene, command):
 def wire(scope, seconds=300, **more):
     until = datetime.now(UTC) + timedelta(seconds=seconds)
     return Brake(scope.name, scope, until, **more).to_wire()
+
+
+def on_updates(resource="configmaps", namespace="shop", manager=WRITER):
+    return BrakeScope(resource, namespace, manager=manager, operation=BrakeOperation.UPDATE)
+
+
+def patch(client, path, body, manager=WRITER, kind="merge-patch+json"):
+    return client.send("PATCH", f"{path}?fieldManager={manager}", body, f"application/{kind}")
+
+
+def touched():
+    return {"metadata": {"annotations": {"synced": random.randbytes(8).hex()}}}
+
+
+def created(client, path, name, body=None, manager="deployer", **metadata):
+    """Create an object that has managedFields, and return its path."""
+    body = {"metadata": {"name": name, "labels": {"a": "1", "b": "2"}, **metadata}, **(body or {})}
+    assert client.send("POST", f"{path}?fieldManager={manager}", body) == 201, client.message
+    return f"{path}/{name}"
+
+
+@contextlib.contextmanager
+def installed(scene, *values):
+    """Exchange the policies and the operator's rights for those of other chart values."""
+
+    def install(*values):
+        manifests = chart.rendered(scene.folder, *values)
+        wanted = (each for each in manifests if "-brake" in each["metadata"]["name"])
+        scene.plane.apply("\n---\n".join(map(json.dumps, wanted)))
+
+    install(*values)
+    try:
+        yield
+    finally:
+        install(LISTED, RUNAWAYS)
+        admin, probe = scene.client("admin"), wire(on_updates("services"))
+        scene.plane.api.request("POST", BRAKES, probe)
+        until(lambda: admin.send("POST", f"{BRAKES}?dryRun=All", probe) == 403, "it covers all")
+
+
+def new_status():
+    return {"status": {"rows": random.randbytes(8).hex()}}
 
 
 def names(scene):
@@ -204,16 +260,10 @@ def test_a_brake_on_secrets_blocks_a_helm_rollback_and_says_so_before(scene, bra
 
 
 def test_a_policy_that_is_kept_to_named_resources_brakes_those_and_no_other(scene, brake):
-    def install(*values):
-        manifests = chart.rendered(scene.folder, "--set=brake.enabled=true", LISTED, *values)
-        policies = chart.of_kind(manifests, "ValidatingAdmissionPolicy")
-        scene.plane.apply("\n---\n".join(map(json.dumps, policies)))
-
     stored = wire(BrakeScope("configmaps", "scanner"))
     scene.plane.api.request("POST", BRAKES, stored)
     until(lambda: scene.scanner.create("configmaps") == 403, "the brake is in force")
-    install("--set=brake.policyResources={events}")
-    try:
+    with installed(scene, LISTED, RUNAWAYS, "--set=brake.policyResources={events}"):
         until(lambda: scene.scanner.create("configmaps") == 201, "the policy is narrowed")
         assert "NotEnforced" in brake().out
         # No denial of the dry run says that it is in force.
@@ -224,9 +274,166 @@ def test_a_policy_that_is_kept_to_named_resources_brakes_those_and_no_other(scen
         for resource in ("events", REPORTS):
             assert brake(resource, "-n", "scanner").code == 0
             assert scene.scanner.create(resource) == 403
-    finally:
-        install()
-        until(lambda: scene.scanner.create("configmaps") == 403, "the policy covers all again")
+        admin = scene.client("admin")
+        report = created(admin, PATHS[REPORTS].format("shop"), "narrowed", REPORT)
+        unlisted = created(admin, MAPS, "unlisted")
+        for resource in ("configmaps", REPORTS):
+            scene.plane.api.request("POST", BRAKES, wire(on_updates(resource)))
+        until(lambda: patch(admin, f"{report}/status", new_status()) == 403, "it is in force")
+        assert (patch(admin, report, touched()), patch(admin, unlisted, touched())) == (403, 200)
+
+
+def test_a_brake_on_updates_denies_one_managers_changes_and_nothing_else(scene):
+    client, reports = scene.client("admin"), PATHS[REPORTS].format("shop")
+    others = created(client, MAPS, "others")
+    elsewhere = created(client, PATHS["configmaps"].format("scanner"), "elsewhere")
+    leaving = created(client, MAPS, "leaving", finalizers=["example.com/a", "example.com/b"])
+    report = created(client, reports, "prices", REPORT)
+    own = created(client, MAPS, "prices", manager=WRITER)
+    assert client.send("DELETE", leaving) == 200
+    brake = wire(on_updates(), reason="Ask the platform team.")
+    for each in (wire(on_updates(REPORTS)), brake):
+        scene.plane.api.request("POST", BRAKES, each)
+
+    until(lambda: patch(client, own, touched()) == 403, "the brake is in force")
+
+    assert (
+        f"It denies updates of configmaps by the field manager {WRITER} until {brake['spec']['until']}, "
+        "because etcd stores the whole object again for each update. Ask the platform team. An administrator "
+        f"can lift it: kubectl delete etcdbrake {brake['metadata']['name']}"
+    ) in client.message
+    stored = scene.plane.api.request("GET", own)
+    changed = stored | {"data": {"price": "2"}}
+    applied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "prices"}}
+    for body in (changed, applied | {"data": {"price": "3"}}):  # with and without managedFields
+        assert client.send("PUT", f"{own}?fieldManager={WRITER}", body) == 403
+    assert patch(client, own, applied | {"data": {"price": "4"}}, kind="apply-patch+yaml") == 403
+    assert scene.plane.api.request("GET", own) == stored
+    assert patch(client, others, touched()) == 403
+    assert patch(client, f"{report}/status", new_status()) == 403
+    assert patch(client, leaving, touched()) == 403
+
+    assert patch(client, elsewhere, touched()) == 200
+    assert patch(client, own, touched(), "another") == 200
+    assert patch(client, own, {"metadata": {"labels": {"a": None}}}, "another") == 200
+    assert patch(client, own, {"metadata": {"labels": {"b": None}}}) == 200
+    finishing = {"metadata": {"finalizers": ["example.com/b"], **touched()["metadata"]}}
+    assert patch(client, leaving, finishing) == 200
+    assert patch(client, leaving, {"metadata": {"finalizers": None}}) == 200
+    assert client.create("configmaps", "shop", manager=WRITER) == 201
+    assert client.send("DELETE", others) == 200
+
+    end = wire(on_updates(), seconds=1)["spec"]
+    scene.plane.api.request("PATCH", f"{BRAKES}/{on_updates().name}", {"spec": end})
+    until(lambda: patch(client, own, touched()) == 200, "the brake ends")
+    assert datetime.now(UTC) >= datetime.fromisoformat(end["until"])
+
+
+def test_another_client_can_restore_an_older_copy_under_a_brake_on_updates(scene):
+    client = scene.client("admin")
+
+    def restore(path, seconds):
+        """Send a copy in which the writer's stamp is so many seconds from now."""
+        copy = scene.plane.api.request("GET", path) | {"data": {"restored": str(seconds)}}
+        stamp = f"{datetime.now(UTC) + timedelta(seconds=seconds):%Y-%m-%dT%H:%M:%SZ}"
+        copy["metadata"]["managedFields"][0] |= {"manager": WRITER, "time": stamp}
+        copy["metadata"]["managedFields"][0]["fieldsV1"] = {"f:metadata": {"f:labels": {"f:a": {}}}}
+        del copy["metadata"]["managedFields"][1:]
+        status = client.send("PUT", f"{path}?fieldManager=backup", copy)
+        assert status != 200 or stamp in client.message
+        return status
+
+    taken_over, rewritten = created(client, MAPS, "taken-over"), created(client, MAPS, "rewritten")
+    probe = created(client, MAPS, "probe")
+    assert restore(rewritten, 200) == 200
+    scene.plane.api.request("POST", BRAKES, wire(on_updates()))
+    until(lambda: patch(client, probe, touched()) == 403, "the brake is in force")
+
+    assert restore(taken_over, -3600) == 200, "its stamp is from before the brake"
+    assert restore(rewritten, 100) == 200, "its stamp is older than the stored one"
+
+
+def test_no_brake_on_updates_applies_to_what_a_cluster_needs_or_to_its_status(scene):
+    client, leases = scene.client("admin"), "/apis/coordination.k8s.io/v1/namespaces/shop/leases"
+    created(client, "/api/v1/namespaces/shop/serviceaccounts", "runner")
+    spec = {"serviceAccountName": "runner", "containers": [{"name": "a", "image": "a"}]}
+    pod = created(client, "/api/v1/namespaces/shop/pods", "needed", {"spec": spec})
+    crd = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{REPORTS}"
+    exempt = [
+        pod,
+        created(client, leases, "needed"),
+        created(client, MAPS, "kube-root-ca.crt"),
+        *(created(client, PATHS["configmaps"].format(n), "needed") for n in ("kube-system", "sys")),
+        f"{BRAKES}/{on_updates('pods', '').name}",
+    ]
+    probe = created(client, MAPS, "not-needed")
+    for resource in (
+        "pods",
+        "leases.coordination.k8s.io",
+        "customresourcedefinitions.apiextensions.k8s.io",
+        "etcdbrakes.etcdmaint.io",
+        "configmaps",
+    ):
+        scene.plane.api.request("POST", BRAKES, wire(on_updates(resource, "")))
+    until(lambda: patch(client, probe, touched()) == 403, "the brakes are in force")
+
+    assert [path for path in exempt if patch(client, path, touched()) != 200] == []
+    assert patch(client, f"{pod}/status", {"status": {"message": "pending"}}) == 200
+    assert patch(client, f"{crd}/status", {"status": {"acceptedNames": {"singular": "x"}}}) == 200
+
+
+def test_the_policy_sees_updates_only_if_a_value_asks_for_that(scene):
+    client, stored = scene.client("admin"), wire(on_updates())
+    path = created(client, MAPS, "unseen")
+    scene.plane.api.request("POST", BRAKES, stored)
+    until(lambda: patch(client, path, touched()) == 403, "the brake is in force")
+
+    with installed(scene, "--set=brake.enabled=true", LISTED):
+        until(lambda: patch(client, path, touched()) == 200, "the policy is exchanged")
+        policy = asked(scene, OPERATOR, read_policy)
+        assert (policy.covers_updates, policy.brakes_runaway_writers) == (False, False)
+        assert client.create("configmaps", "shop", manager=WRITER) == 201
+        assert client.send("POST", f"{BRAKES}?dryRun=All", stored) == 409
+        until(lambda: "brake.updates" in warnings_for(scene, stored["spec"]), "it warns")
+        automatic, operator = wire(on_updates(REPORTS), automatic=True), scene.client(OPERATOR)
+        until(lambda: operator.send("POST", f"{BRAKES}?dryRun=All", automatic) == 403, "it limits")
+        assert "brake.runawayWriters" in operator.message
+
+
+def test_one_value_lets_the_operator_brake_the_writers_that_its_own_rule_allows(scene):
+    operator = scene.client(OPERATOR)
+
+    def admits(scope, **more):
+        status = operator.send("POST", f"{BRAKES}?dryRun=All", wire(scope, automatic=True, **more))
+        assert status == 201 or "etcdmaint-brake-limits" in operator.message
+        return status == 201
+
+    spared = ("kubelet", "kube-controller-manager", "k3s", "kubectl", "kubectl-edit", "helm")
+    common = ("manager", "Go-http-client", "helm-controller", "kube-ovn-controller")
+    scopes = [
+        on_updates(namespace=namespace, manager=manager)
+        for manager in (WRITER, "cert-manager", *spared, *common)
+        for namespace in ("shop", "")
+    ]
+    with installed(scene, RUNAWAYS):
+        until(lambda: not admits(BrakeScope(REPORTS, "shop")), "no resource is listed")
+        policy = asked(scene, OPERATOR, read_policy)
+        assert (policy.covers_updates, policy.brakes_runaway_writers) == (True, True)
+        assert (policy.automatic_resources, policy.automatic_brake_seconds) == (frozenset(), 600)
+
+        admitted = list(filter(admits, scopes))
+
+        assert admitted == list(filter(operator_may_brake_updates, scopes))
+        assert {each.manager for each in admitted if each.namespace} == {
+            WRITER,
+            "cert-manager",
+            *common,
+        }
+        assert {each.manager for each in admitted if not each.namespace} == {WRITER, "cert-manager"}
+        assert not admits(on_updates(), seconds=700)
+        assert operator.send("POST", BRAKES, wire(on_updates(manager=""), automatic=True)) == 422
+        assert operator.send("POST", BRAKES, wire(on_updates(), automatic=True)) == 201
+        assert operator.send("DELETE", f"{BRAKES}/{on_updates().name}") == 200
 
 
 def test_no_brake_applies_to_what_a_cluster_needs(scene, brake):
@@ -314,6 +521,12 @@ def test_the_policy_and_the_advice_exclude_the_same_resources():
     assert excluded == {group: list(resources) for group, resources in NEVER_BRAKED.items()}
 
 
+def test_the_policy_and_the_operator_know_the_same_managers():
+    template = (chart.CHART / "templates/brake.yaml").read_text()
+    assert f"'^({SPARED_MANAGERS.pattern})$'" in template
+    assert f"'^({'|'.join(COMMON_MANAGERS)})'" in template
+
+
 def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, command, diagnose):
     """It fills the etcd of this file, so it comes last."""
     scene = cluster
@@ -339,6 +552,6 @@ def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, comm
     assert advice in diagnose(endpoints(etcd)).screen
     again = command(*with_brake)
     assert again.code == 4
-    assert "etcd has filled up under the brake" in again.out
+    assert "etcd has filled up under the brake" in again.out, again.err
     assert command("brake", REPORTS, "--lift", scene.kubeconfig).code == 0
     assert scene.brakes() == []

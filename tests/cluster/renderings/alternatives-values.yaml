@@ -12,7 +12,7 @@ connect:
   nodeName: node-1
   measure: {enabled: false}
   files: [/etc/ssl/etcd/ssl/node-NODE.pem]
-brake: {enabled: true, policyResources: [events, reports.example.com]}
+brake: {enabled: true, resources: [jobs.batch], policyResources: [events, reports.example.com]}
 crds: {keep: false}
 serviceAccount: {create: false, name: given}
 serviceMonitor: {enabled: true}

@@ -152,12 +152,19 @@ rules:
   resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
   resourceNames: [etcdmaint-brake]
   verbs: [get]
+# Each API server is asked which user is creating objects right now.
+- nonResourceURLs: [/debug/api_priority_and_fairness/dump_requests]
+  verbs: [get]
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  resourceNames: [kubernetes]
+  verbs: [get]
 - apiGroups: [etcdmaint.io]
   resources: [etcdbrakes]
-  verbs: [list]
+  verbs: [list, create, delete]
 ---
 # Source: etcdmaint/templates/brake.yaml
-# An aggregated API server evaluates the policy too. If it cannot watch the brakes, each creation waits a second.
+# An aggregated API server evaluates the policy too. If it cannot watch the brakes, each write waits a second.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -968,8 +975,8 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: etcdmaint-VERSION
   annotations:
-    # The operator reads these two. The policy etcdmaint-brake-limits enforces them.
-    etcdmaint.io/automatic-resources: ""
+    # The operator reads these. The policy etcdmaint-brake-limits enforces them.
+    etcdmaint.io/automatic-resources: "jobs.batch"
     etcdmaint.io/automatic-seconds: "600"
 spec:
   # No fault of a brake may deny a request.
@@ -981,6 +988,7 @@ spec:
     resourceRules:
     - {apiGroups: ["","events.k8s.io"], apiVersions: ["*"], operations: [CREATE], resources: ["events"]}
     - {apiGroups: ["example.com"], apiVersions: ["*"], operations: [CREATE], resources: ["reports"]}
+    - {apiGroups: ["batch"], apiVersions: ["*"], operations: [CREATE], resources: ["jobs"]}
     - {apiGroups: [etcdmaint.io], apiVersions: ["*"], operations: [CREATE], resources: [etcdbrakes]}
     excludeResourceRules:
     - {apiGroups: [""], apiVersions: ["*"], operations: ["*"], resources: ["bindings","endpoints","namespaces","nodes","pods","serviceaccounts"]}
@@ -1011,9 +1019,10 @@ spec:
   - name: applies
     expression: >-
       request.resource.group == 'etcdmaint.io' && request.resource.resource == 'etcdbrakes'
-      ? request.dryRun && object.metadata.name == params.metadata.name && params.spec.resource in ["events","reports.example.com"]
+      ? request.operation == 'CREATE' && request.dryRun && object.metadata.name == params.metadata.name && !(has(params.spec.operation) && params.spec.operation == 'Update') && params.spec.resource in ["events","reports.example.com","jobs.batch"]
       : params.spec.resource == request.resource.resource
           + (request.resource.group in ['', 'events.k8s.io'] ? '' : '.' + request.resource.group)
+        && (request.operation == 'UPDATE') == (has(params.spec.operation) && params.spec.operation == 'Update')
         && (!has(params.spec.namespace) || has(request.namespace) && request.namespace == params.spec.namespace)
         && (!has(params.spec.user) || request.userInfo.username == params.spec.user)
         && (!has(params.spec.manager) || has(object.metadata.managedFields)
@@ -1025,14 +1034,17 @@ spec:
       && !(params.spec.resource == 'configmaps' && object.metadata.name == 'kube-root-ca.crt')
   # CEL has no clock, but the API server has just set creationTimestamp.
   - name: not-ended
-    expression: timestamp(object.metadata.creationTimestamp) < timestamp(params.spec.until)
+    expression: request.operation != 'CREATE' || timestamp(object.metadata.creationTimestamp) < timestamp(params.spec.until)
   validations:
   - expression: "false"
     reason: Forbidden
     message: An EtcdBrake keeps etcd from filling up. See kubectl get etcdbrakes.
     messageExpression: >-
-      'An EtcdBrake keeps etcd from filling up. It denies new ' + params.spec.resource
-      + ' until ' + string(params.spec.until) + '. '
+      'An EtcdBrake keeps etcd from filling up. It denies '
+      + (has(params.spec.operation) && params.spec.operation == 'Update'
+        ? 'updates of ' + params.spec.resource + ' by the field manager ' + params.spec.manager
+          + ' until ' + string(params.spec.until) + ', because etcd stores the whole object again for each update. '
+        : 'new ' + params.spec.resource + ' until ' + string(params.spec.until) + '. ')
       + (has(params.spec.reason) ? params.spec.reason + ' ' : '')
       + 'An administrator can lift it: kubectl delete etcdbrake ' + params.metadata.name
 ---
@@ -1066,8 +1078,69 @@ spec:
     message: >-
       A brake on Secrets also blocks helm install, upgrade and rollback, because Helm stores each revision in a
       new Secret. To spare Helm, set spec.user.
-  - expression: object.spec.resource in ["events","reports.example.com"]
+  - expression: "!has(object.spec.operation) || object.spec.operation != 'Update'"
+    message: This EtcdBrake denies nothing, because a brake on updates needs the chart value brake.updates.
+  - expression: object.spec.resource in ["events","reports.example.com","jobs.batch"]
     message: This EtcdBrake denies nothing, because the chart value brake.policyResources does not list its resource.
+---
+# Source: etcdmaint/templates/brake.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: etcdmaint-brake-limits
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: short
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [etcdmaint.io], apiVersions: ["*"], operations: [CREATE, UPDATE, DELETE], resources: [etcdbrakes]}
+  matchConditions:
+  - name: the-operator
+    expression: request.userInfo.username == 'system:serviceaccount:elsewhere:given'
+  variables:
+  - name: brake
+    expression: "request.operation == 'DELETE' ? oldObject : object"
+  - name: deleted
+    expression: request.operation == 'DELETE'
+  - name: onUpdates
+    expression: "!variables.deleted && has(object.spec.operation) && object.spec.operation == 'Update'"
+  validations:
+  # Only a new object tells the time, so the operator renews a brake by creating another.
+  - expression: request.operation != 'UPDATE'
+    message: The operator may not change a brake.
+    reason: Forbidden
+  - expression: >-
+      has(variables.brake.metadata.labels) && 'etcdmaint.io/automatic' in variables.brake.metadata.labels
+    message: The operator's account may create and delete only automatic brakes. Use an administrator's account.
+    reason: Forbidden
+  - expression: variables.deleted || variables.onUpdates || object.spec.resource in ["jobs.batch"]
+    message: The operator may deny new objects only of the chart's brake.resources.
+    reason: Forbidden
+  - expression: "!variables.onUpdates"
+    message: The operator may brake updates only with the chart's brake.runawayWriters.
+    reason: Forbidden
+  # The margin is for clocks that differ.
+  - expression: >-
+      variables.deleted || timestamp(object.spec.until)
+      <= timestamp(object.metadata.creationTimestamp) + duration('610s')
+    message: The operator may not brake for longer than the chart's brake.duration.
+    reason: Forbidden
+  - expression: >-
+      variables.deleted || variables.onUpdates || has(object.spec.user)
+      || !(object.spec.resource in ['secrets', 'configmaps', 'events'])
+      && (has(object.spec.namespace) || has(object.spec.manager))
+    message: The operator must name a user, or a namespace or field manager for a resource that not everyone writes.
+    reason: Forbidden
+  - expression: variables.deleted || !has(object.metadata.finalizers)
+    message: The operator may not keep a brake from being lifted.
+    reason: Forbidden
 ---
 # Source: etcdmaint/templates/brake.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -1105,6 +1178,23 @@ metadata:
 spec:
   policyName: etcdmaint-brake-warnings
   validationActions: [Warn]
+---
+# Source: etcdmaint/templates/brake.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: etcdmaint-brake-limits
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: short
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+spec:
+  policyName: etcdmaint-brake-limits
+  validationActions: [Deny]
 ---
 # Source: etcdmaint/templates/uninstall-hook.yaml
 # The operator's NetworkPolicy is deleted before a post-delete hook runs.

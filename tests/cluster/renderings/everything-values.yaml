@@ -16,7 +16,7 @@ compression:
   migrationObject: etcd-ops/main
   probedResources: [configmaps, reports.example.com]
   configMaps: [etcd-ops/main-storage-compression]
-brake: {duration: 20m}
+brake: {duration: 20m, updates: true, runawayWriters: true}
 operator: {listenAddress: "0.0.0.0:9090", maxConcurrentRuns: 6}
 uninstallHook: {wait: 2m}
 service: {annotations: {example.com/service: metrics}}

@@ -262,7 +262,7 @@ rules:
   verbs: [list, create, delete]
 ---
 # Source: etcdmaint/templates/brake.yaml
-# An aggregated API server evaluates the policy too. If it cannot watch the brakes, each creation waits a second.
+# An aggregated API server evaluates the policy too. If it cannot watch the brakes, each write waits a second.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -1481,9 +1481,10 @@ metadata:
     helm.sh/chart: etcdmaint-VERSION
     team: storage
   annotations:
-    # The operator reads these two. The policy etcdmaint-brake-limits enforces them.
+    # The operator reads these. The policy etcdmaint-brake-limits enforces them.
     etcdmaint.io/automatic-resources: "events,jobs.batch"
     etcdmaint.io/automatic-seconds: "1200"
+    etcdmaint.io/runaway-writers: "true"
 spec:
   # No fault of a brake may deny a request.
   failurePolicy: Ignore
@@ -1493,24 +1494,42 @@ spec:
   matchConstraints:
     resourceRules:
     - {apiGroups: ["*"], apiVersions: ["*"], operations: [CREATE], resources: ["*"]}
+    - {apiGroups: ["*"], apiVersions: ["*"], operations: [UPDATE], resources: ["*", "*/status"]}
     excludeResourceRules:
     - {apiGroups: [""], apiVersions: ["*"], operations: ["*"], resources: ["bindings","endpoints","namespaces","nodes","pods","serviceaccounts"]}
+    - {apiGroups: [""], apiVersions: ["*"], operations: ["*"], resources: ["bindings/status", "endpoints/status", "namespaces/status", "nodes/status", "pods/status", "serviceaccounts/status"]}
     - {apiGroups: ["admissionregistration.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["admissionregistration.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["apiextensions.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["apiextensions.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["apiregistration.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["apiregistration.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["authentication.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["authentication.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["authorization.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["authorization.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["certificates.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["certificates.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["coordination.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["coordination.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["discovery.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["discovery.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["etcd-operator.cozystack.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["etcd-operator.cozystack.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["etcdmaint.io"], apiVersions: ["*"], operations: ["*"], resources: ["etcdconnections","storagecompressionconfigurations"]}
+    - {apiGroups: ["etcdmaint.io"], apiVersions: ["*"], operations: ["*"], resources: ["etcdconnections/status", "storagecompressionconfigurations/status"]}
     - {apiGroups: ["flowcontrol.apiserver.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["flowcontrol.apiserver.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["internal.apiserver.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["internal.apiserver.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["networking.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["ipaddresses","servicecidrs"]}
+    - {apiGroups: ["networking.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["ipaddresses/status", "servicecidrs/status"]}
     - {apiGroups: ["rbac.authorization.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["rbac.authorization.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["resource.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["resource.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     - {apiGroups: ["storage.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}
+    - {apiGroups: ["storage.k8s.io"], apiVersions: ["*"], operations: ["*"], resources: ["*/status"]}
     # Helm writes a Secret and a Job into the release's namespace, also to uninstall this policy.
     namespaceSelector:
       matchExpressions:
@@ -1522,9 +1541,10 @@ spec:
   - name: applies
     expression: >-
       request.resource.group == 'etcdmaint.io' && request.resource.resource == 'etcdbrakes'
-      ? request.dryRun && object.metadata.name == params.metadata.name
+      ? request.operation == 'CREATE' && request.dryRun && object.metadata.name == params.metadata.name
       : params.spec.resource == request.resource.resource
           + (request.resource.group in ['', 'events.k8s.io'] ? '' : '.' + request.resource.group)
+        && (request.operation == 'UPDATE') == (has(params.spec.operation) && params.spec.operation == 'Update')
         && (!has(params.spec.namespace) || has(request.namespace) && request.namespace == params.spec.namespace)
         && (!has(params.spec.user) || request.userInfo.username == params.spec.user)
         && (!has(params.spec.manager) || has(object.metadata.managedFields)
@@ -1536,14 +1556,34 @@ spec:
       && !(params.spec.resource == 'configmaps' && object.metadata.name == 'kube-root-ca.crt')
   # CEL has no clock, but the API server has just set creationTimestamp.
   - name: not-ended
-    expression: timestamp(object.metadata.creationTimestamp) < timestamp(params.spec.until)
+    expression: request.operation != 'CREATE' || timestamp(object.metadata.creationTimestamp) < timestamp(params.spec.until)
+  # The API server has just stamped the entry of the manager that changes a field. So a stamp that advances tells
+  # both who writes and the time. Another client may send back an older copy of the object: its stamps do not
+  # advance, or are from before the brake.
+  - name: updated-by-the-manager-and-not-ended
+    expression: >-
+      request.operation != 'UPDATE' || has(params.spec.operation) && params.spec.operation == 'Update'
+      && has(object.metadata.managedFields) && has(oldObject.metadata.managedFields)
+      && object.metadata.managedFields.exists(entry, entry.manager == params.spec.manager && has(entry.time)
+        && timestamp(entry.time) >= timestamp(params.metadata.creationTimestamp)
+        && timestamp(entry.time) < timestamp(params.spec.until)
+        && !oldObject.metadata.managedFields.exists(old, old.manager == entry.manager && has(old.time)
+          && timestamp(old.time) >= timestamp(entry.time)))
+  # A deletion must be able to finish.
+  - name: removes-no-finalizer
+    expression: >-
+      request.operation != 'UPDATE' || !has(oldObject.metadata.finalizers)
+      || has(object.metadata.finalizers) && size(object.metadata.finalizers) >= size(oldObject.metadata.finalizers)
   validations:
   - expression: "false"
     reason: Forbidden
     message: An EtcdBrake keeps etcd from filling up. See kubectl get etcdbrakes.
     messageExpression: >-
-      'An EtcdBrake keeps etcd from filling up. It denies new ' + params.spec.resource
-      + ' until ' + string(params.spec.until) + '. '
+      'An EtcdBrake keeps etcd from filling up. It denies '
+      + (has(params.spec.operation) && params.spec.operation == 'Update'
+        ? 'updates of ' + params.spec.resource + ' by the field manager ' + params.spec.manager
+          + ' until ' + string(params.spec.until) + ', because etcd stores the whole object again for each update. '
+        : 'new ' + params.spec.resource + ' until ' + string(params.spec.until) + '. ')
       + (has(params.spec.reason) ? params.spec.reason + ' ' : '')
       + 'An administrator can lift it: kubectl delete etcdbrake ' + params.metadata.name
 ---
@@ -1606,6 +1646,8 @@ spec:
     expression: "request.operation == 'DELETE' ? oldObject : object"
   - name: deleted
     expression: request.operation == 'DELETE'
+  - name: onUpdates
+    expression: "!variables.deleted && has(object.spec.operation) && object.spec.operation == 'Update'"
   validations:
   # Only a new object tells the time, so the operator renews a brake by creating another.
   - expression: request.operation != 'UPDATE'
@@ -1615,8 +1657,19 @@ spec:
       has(variables.brake.metadata.labels) && 'etcdmaint.io/automatic' in variables.brake.metadata.labels
     message: The operator's account may create and delete only automatic brakes. Use an administrator's account.
     reason: Forbidden
-  - expression: variables.deleted || object.spec.resource in ["events","jobs.batch"]
-    message: The operator may brake only the resources of the chart's brake.resources.
+  - expression: variables.deleted || variables.onUpdates || object.spec.resource in ["events","jobs.batch"]
+    message: The operator may deny new objects only of the chart's brake.resources.
+    reason: Forbidden
+  # A test compares these two with operator_may_brake_updates.
+  - expression: >-
+      !variables.onUpdates || !object.spec.manager.matches(
+      '^(kube-(apiserver|controller-manager|scheduler|proxy)|kubelet|kubeadm|(.*-)?cloud-controller-manager|k3s|k3s-supervisor@.*|rke2|rke2-supervisor@.*|kubectl.*|[Hh]elm)$')
+    message: The operator may not brake Kubernetes itself, kubectl or Helm.
+    reason: Forbidden
+  - expression: >-
+      !variables.onUpdates || has(object.spec.namespace) || !object.spec.manager.matches(
+      '^(Go-http-client|HashiCorp|OpenAPI-Generator|Terraform|argocd|curl|fabric8|helm|kopf|kube|kustomize-controller|manager|node-fetch|okhttp|python|Python|unknown)')
+    message: The operator must name a namespace, because many clients have this field manager's name.
     reason: Forbidden
   # The margin is for clocks that differ.
   - expression: >-
@@ -1625,7 +1678,8 @@ spec:
     message: The operator may not brake for longer than the chart's brake.duration.
     reason: Forbidden
   - expression: >-
-      variables.deleted || has(object.spec.user) || !(object.spec.resource in ['secrets', 'configmaps', 'events'])
+      variables.deleted || variables.onUpdates || has(object.spec.user)
+      || !(object.spec.resource in ['secrets', 'configmaps', 'events'])
       && (has(object.spec.namespace) || has(object.spec.manager))
     message: The operator must name a user, or a namespace or field manager for a resource that not everyone writes.
     reason: Forbidden

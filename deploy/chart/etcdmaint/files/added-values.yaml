@@ -12,6 +12,8 @@ compression:
   configMaps: []
 brake:
   enabled: false
+  updates: false
+  runawayWriters: false
   resources: []
   duration: 10m
   policyResources: []

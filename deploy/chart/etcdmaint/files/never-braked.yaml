@@ -1,5 +1,5 @@
-# The resources that no EtcdBrake applies to, by API group: a cluster needs new ones in order to run, or an
-# administrator needs them to stop a flood. A test compares this file with etcdmaint's own list.
+# The resources that no EtcdBrake applies to, with their subresources, by API group: a cluster needs them in order
+# to run, or an administrator needs them to stop a flood. A test compares this file with etcdmaint's own list.
 "": [bindings, endpoints, namespaces, nodes, pods, serviceaccounts]
 admissionregistration.k8s.io: ["*"]
 apiextensions.k8s.io: ["*"]

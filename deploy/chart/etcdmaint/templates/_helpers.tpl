@@ -107,12 +107,20 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- ceil $seconds | int -}}
 {{- end -}}
 
+{{/* Not empty if a value asks for the CRD EtcdBrake and its admission policy. */}}
+{{- define "etcdmaint.hasBrakes" -}}
+{{- if or .Values.brake.enabled .Values.brake.updates .Values.brake.runawayWriters }}true{{ end -}}
+{{- end -}}
+
 {{/* A warning, if brakes are on and Kubernetes lacks the fix of kubernetes/kubernetes#135359, which 1.30 and 1.31 did not get. */}}
 {{- define "etcdmaint.brakeWarning" -}}
 {{- $version := .Capabilities.KubeVersion.Version -}}
-{{- if and .Values.brake.enabled (semverCompare "<1.32.11-0 || >=1.33.0-0 <1.33.7-0 || >=1.34.0-0 <1.34.3-0" $version) -}}
+{{- if and (include "etcdmaint.hasBrakes" .) (semverCompare "<1.32.11-0 || >=1.33.0-0 <1.33.7-0 || >=1.34.0-0 <1.34.3-0" $version) -}}
 WARNING: With the brake policy, Kubernetes {{ $version }} can refuse a new object in a namespace that was
 created a moment ago, with 404 Not Found. That happens also while nothing is braked.
+{{- if or .Values.brake.updates .Values.brake.runawayWriters }}
+It can refuse an update there in the same way.
+{{- end }}
 Kubernetes 1.32.11, 1.33.7, 1.34.3 and 1.35 have the fix.
 {{- if .Values.brake.policyResources }}
 Only the resources in brake.policyResources and brake.resources are affected.

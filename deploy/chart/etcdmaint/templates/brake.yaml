@@ -1,9 +1,12 @@
 {{- include "etcdmaint.defaults" . -}}
 {{- $listed := .Values.brake.resources | default list }}
-{{- if and $listed (not .Values.brake.enabled) }}
+{{- $runaways := .Values.brake.runawayWriters }}
+{{- $updates := or .Values.brake.updates $runaways }}
+{{- $automatic := or $listed $runaways }}
+{{- if and $listed (not (include "etcdmaint.hasBrakes" .)) }}
 {{- fail "brake.resources needs brake.enabled. To turn brakes off, add --set-json 'brake.resources=[]'" }}
 {{- end }}
-{{- if .Values.brake.enabled }}
+{{- if include "etcdmaint.hasBrakes" . }}
 {{- $never := .Files.Get "files/never-braked.yaml" | fromYaml }}
 {{- $only := .Values.brake.policyResources | default list }}
 {{- range $value, $resources := dict "brake.resources" $listed "brake.policyResources" $only }}
@@ -28,6 +31,7 @@
 {{- fail "brake.duration must be from 1m to 24h" }}
 {{- end }}
 {{- $namespace := include "etcdmaint.namespace" . }}
+{{- $onUpdates := "has(params.spec.operation) && params.spec.operation == 'Update'" }}
 {{- $account := include "etcdmaint.serviceAccountName" . }}
 {{- with include "etcdmaint.brakeWarning" . }}
 # {{ replace "\n" "\n# " . }}
@@ -38,9 +42,12 @@ metadata:
   name: etcdmaint-brake
   labels: {{- include "etcdmaint.labels" . | nindent 4 }}
   annotations:
-    # The operator reads these two. The policy etcdmaint-brake-limits enforces them.
+    # The operator reads these. The policy etcdmaint-brake-limits enforces them.
     etcdmaint.io/automatic-resources: {{ join "," $listed | quote }}
     etcdmaint.io/automatic-seconds: {{ quote $seconds }}
+    {{- if $runaways }}
+    etcdmaint.io/runaway-writers: "true"
+    {{- end }}
 spec:
   # No fault of a brake may deny a request.
   failurePolicy: Ignore
@@ -53,15 +60,24 @@ spec:
     {{- $parts := splitn "." 2 . }}
     {{- $groups := ternary (list "" "events.k8s.io") (list ($parts._1 | default "")) (eq . "events") }}
     - {apiGroups: {{ toJson $groups }}, apiVersions: ["*"], operations: [CREATE], resources: [{{ quote $parts._0 }}]}
+    {{- if $updates }}
+    - {apiGroups: {{ toJson $groups }}, apiVersions: ["*"], operations: [UPDATE], resources: [{{ quote $parts._0 }}, "{{ $parts._0 }}/status"]}
+    {{- end }}
     {{- end }}
     {{- if $covered }}
     - {apiGroups: [etcdmaint.io], apiVersions: ["*"], operations: [CREATE], resources: [etcdbrakes]}
     {{- else }}
     - {apiGroups: ["*"], apiVersions: ["*"], operations: [CREATE], resources: ["*"]}
+    {{- if $updates }}
+    - {apiGroups: ["*"], apiVersions: ["*"], operations: [UPDATE], resources: ["*", "*/status"]}
+    {{- end }}
     {{- end }}
     excludeResourceRules:
     {{- range $group, $resources := $never }}
     - {apiGroups: [{{ quote $group }}], apiVersions: ["*"], operations: ["*"], resources: {{ toJson $resources }}}
+    {{- if $updates }}
+    - {apiGroups: [{{ quote $group }}], apiVersions: ["*"], operations: ["*"], resources: [{{ range $i, $each := $resources }}{{ if $i }}, {{ end }}"{{ $each }}/status"{{ end }}]}
+    {{- end }}
     {{- end }}
     # Helm writes a Secret and a Job into the release's namespace, also to uninstall this policy.
     namespaceSelector:
@@ -74,10 +90,12 @@ spec:
   - name: applies
     expression: >-
       request.resource.group == 'etcdmaint.io' && request.resource.resource == 'etcdbrakes'
-      ? request.dryRun && object.metadata.name == params.metadata.name
+      ? request.operation == 'CREATE' && request.dryRun && object.metadata.name == params.metadata.name
+      {{- if not $updates }} && !({{ $onUpdates }}){{ end }}
       {{- with $covered }} && params.spec.resource in {{ toJson . }}{{ end }}
       : params.spec.resource == request.resource.resource
           + (request.resource.group in ['', 'events.k8s.io'] ? '' : '.' + request.resource.group)
+        && (request.operation == 'UPDATE') == ({{ $onUpdates }})
         && (!has(params.spec.namespace) || has(request.namespace) && request.namespace == params.spec.namespace)
         && (!has(params.spec.user) || request.userInfo.username == params.spec.user)
         && (!has(params.spec.manager) || has(object.metadata.managedFields)
@@ -89,14 +107,36 @@ spec:
       && !(params.spec.resource == 'configmaps' && object.metadata.name == 'kube-root-ca.crt')
   # CEL has no clock, but the API server has just set creationTimestamp.
   - name: not-ended
-    expression: timestamp(object.metadata.creationTimestamp) < timestamp(params.spec.until)
+    expression: request.operation != 'CREATE' || timestamp(object.metadata.creationTimestamp) < timestamp(params.spec.until)
+  {{- if $updates }}
+  # The API server has just stamped the entry of the manager that changes a field. So a stamp that advances tells
+  # both who writes and the time. Another client may send back an older copy of the object: its stamps do not
+  # advance, or are from before the brake.
+  - name: updated-by-the-manager-and-not-ended
+    expression: >-
+      request.operation != 'UPDATE' || {{ $onUpdates }}
+      && has(object.metadata.managedFields) && has(oldObject.metadata.managedFields)
+      && object.metadata.managedFields.exists(entry, entry.manager == params.spec.manager && has(entry.time)
+        && timestamp(entry.time) >= timestamp(params.metadata.creationTimestamp)
+        && timestamp(entry.time) < timestamp(params.spec.until)
+        && !oldObject.metadata.managedFields.exists(old, old.manager == entry.manager && has(old.time)
+          && timestamp(old.time) >= timestamp(entry.time)))
+  # A deletion must be able to finish.
+  - name: removes-no-finalizer
+    expression: >-
+      request.operation != 'UPDATE' || !has(oldObject.metadata.finalizers)
+      || has(object.metadata.finalizers) && size(object.metadata.finalizers) >= size(oldObject.metadata.finalizers)
+  {{- end }}
   validations:
   - expression: "false"
     reason: Forbidden
     message: An EtcdBrake keeps etcd from filling up. See kubectl get etcdbrakes.
     messageExpression: >-
-      'An EtcdBrake keeps etcd from filling up. It denies new ' + params.spec.resource
-      + ' until ' + string(params.spec.until) + '. '
+      'An EtcdBrake keeps etcd from filling up. It denies '
+      + ({{ $onUpdates }}
+        ? 'updates of ' + params.spec.resource + ' by the field manager ' + params.spec.manager
+          + ' until ' + string(params.spec.until) + ', because etcd stores the whole object again for each update. '
+        : 'new ' + params.spec.resource + ' until ' + string(params.spec.until) + '. ')
       + (has(params.spec.reason) ? params.spec.reason + ' ' : '')
       + 'An administrator can lift it: kubectl delete etcdbrake ' + params.metadata.name
 ---
@@ -134,6 +174,10 @@ spec:
     message: >-
       A brake on Secrets also blocks helm install, upgrade and rollback, because Helm stores each revision in a
       new Secret. To spare Helm, set spec.user.
+  {{- if not $updates }}
+  - expression: "!has(object.spec.operation) || object.spec.operation != 'Update'"
+    message: This EtcdBrake denies nothing, because a brake on updates needs the chart value brake.updates.
+  {{- end }}
   {{- with $covered }}
   - expression: object.spec.resource in {{ toJson . }}
     message: This EtcdBrake denies nothing, because the chart value brake.policyResources does not list its resource.
@@ -147,7 +191,7 @@ metadata:
 spec:
   policyName: etcdmaint-brake-warnings
   validationActions: [Warn]
-{{- if $listed }}
+{{- if $automatic }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -167,6 +211,8 @@ spec:
     expression: "request.operation == 'DELETE' ? oldObject : object"
   - name: deleted
     expression: request.operation == 'DELETE'
+  - name: onUpdates
+    expression: "!variables.deleted && has(object.spec.operation) && object.spec.operation == 'Update'"
   validations:
   # Only a new object tells the time, so the operator renews a brake by creating another.
   - expression: request.operation != 'UPDATE'
@@ -176,9 +222,26 @@ spec:
       has(variables.brake.metadata.labels) && 'etcdmaint.io/automatic' in variables.brake.metadata.labels
     message: The operator's account may create and delete only automatic brakes. Use an administrator's account.
     reason: Forbidden
-  - expression: variables.deleted || object.spec.resource in {{ toJson $listed }}
-    message: The operator may brake only the resources of the chart's brake.resources.
+  - expression: variables.deleted || variables.onUpdates || object.spec.resource in {{ toJson $listed }}
+    message: The operator may deny new objects only of the chart's brake.resources.
     reason: Forbidden
+  {{- if $runaways }}
+  # A test compares these two with operator_may_brake_updates.
+  - expression: >-
+      !variables.onUpdates || !object.spec.manager.matches(
+      '^(kube-(apiserver|controller-manager|scheduler|proxy)|kubelet|kubeadm|(.*-)?cloud-controller-manager|k3s|k3s-supervisor@.*|rke2|rke2-supervisor@.*|kubectl.*|[Hh]elm)$')
+    message: The operator may not brake Kubernetes itself, kubectl or Helm.
+    reason: Forbidden
+  - expression: >-
+      !variables.onUpdates || has(object.spec.namespace) || !object.spec.manager.matches(
+      '^(Go-http-client|HashiCorp|OpenAPI-Generator|Terraform|argocd|curl|fabric8|helm|kopf|kube|kustomize-controller|manager|node-fetch|okhttp|python|Python|unknown)')
+    message: The operator must name a namespace, because many clients have this field manager's name.
+    reason: Forbidden
+  {{- else }}
+  - expression: "!variables.onUpdates"
+    message: The operator may brake updates only with the chart's brake.runawayWriters.
+    reason: Forbidden
+  {{- end }}
   # The margin is for clocks that differ.
   - expression: >-
       variables.deleted || timestamp(object.spec.until)
@@ -186,7 +249,8 @@ spec:
     message: The operator may not brake for longer than the chart's brake.duration.
     reason: Forbidden
   - expression: >-
-      variables.deleted || has(object.spec.user) || !(object.spec.resource in ['secrets', 'configmaps', 'events'])
+      variables.deleted || variables.onUpdates || has(object.spec.user)
+      || !(object.spec.resource in ['secrets', 'configmaps', 'events'])
       && (has(object.spec.namespace) || has(object.spec.manager))
     message: The operator must name a user, or a namespace or field manager for a resource that not everyone writes.
     reason: Forbidden
@@ -226,7 +290,7 @@ rules:
 {{- end }}
 - apiGroups: [etcdmaint.io]
   resources: [etcdbrakes]
-  verbs: [list{{ if $listed }}, create, delete{{ end }}]
+  verbs: [list{{ if $automatic }}, create, delete{{ end }}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -240,7 +304,7 @@ roleRef:
 subjects:
 - {kind: ServiceAccount, name: {{ $account | quote }}, namespace: {{ $namespace | quote }}}
 ---
-# An aggregated API server evaluates the policy too. If it cannot watch the brakes, each creation waits a second.
+# An aggregated API server evaluates the policy too. If it cannot watch the brakes, each write waits a second.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -120,6 +120,15 @@ def test_the_operators_flood_is_read_with_its_namespace(namespace, writer):
     assert (flood.resource, flood.namespace, flood.writer) == (REPORTS, namespace, writer)
 
 
+def test_the_operators_brakes_are_reported_with_what_they_deny():
+    new = {"resource": REPORTS, "manager": "scan", "state": "InForce"}
+    uncounted = replace(QUIET, live_bytes=None)
+    assert reported(uncounted, "", brakes=[new, new | {"operation": "Update"}]).reported[-2:] == (
+        f"The operator has braked new {REPORTS} with field manager scan.",
+        f"The operator has braked updates of {REPORTS} with field manager scan.",
+    )
+
+
 def test_the_brake_goes_where_the_fields_say_and_is_the_only_one_on_the_screen():
     source = {"resource": REPORTS, "namespace": "sandbox", "writer": "scanner"}
     facts = reported(QUIET, sentence("jobs.batch", "ci"), flood=source)

@@ -245,7 +245,7 @@ class World:
     async def list(self, _resource):
         return [brake.to_wire() for brake in self.brakes.values()]
 
-    async def create(self, _resource, _namespace, body, *, dry_run=False):
+    async def create(self, _resource, _namespace, body, *, strict=False, dry_run=False):
         brake = Brake.from_object(body)
         if brake.name in self.brakes:
             if self.time < self.lapse_until or self.now() >= brake.until:

@@ -5,7 +5,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.custom_resources.brake import BRAKE_POLICY_NAME, Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import (
+    BRAKE_POLICY_NAME,
+    Brake,
+    BrakeOperation,
+    BrakeScope,
+)
+from etcdmaint.api.custom_resources.protection import BrakeRecord, BrakeState
 from etcdmaint.handlers.protection.brakes import AutomaticBrakes
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from etcdmaint.protection.brakes.objects import (
@@ -30,10 +36,23 @@ def creating(answers):
     return api
 
 
+def test_only_a_brake_on_updates_stores_its_operation_and_has_it_in_its_name():
+    """0.13.0 gives a brake on new objects this name, and a person's next brake must replace that one."""
+    new = BrakeScope("configmaps", "shop", manager="sync")
+    changes = replace(new, operation=BrakeOperation.UPDATE)
+    assert changes.name != new.name == "configmaps-21b619"
+    for scope, more in ((new, {}), (changes, {"operation": "Update"})):
+        fields = {"resource": "configmaps", "namespace": "shop", "manager": "sync", **more}
+        brake, record = Brake("a", scope, START), BrakeRecord.from_scope(scope, BrakeState.LIFTED)
+        assert brake.to_wire()["spec"] == fields | {"until": brake.until_rfc3339}
+        assert record.to_wire() == fields | {"state": "Lifted"}
+        assert Brake.from_object(brake.to_wire()).scope == record.scope == scope
+
+
 @pytest.mark.parametrize("answer", [EXISTS, DENIED])
 async def test_a_person_replaces_the_version_that_was_read_except_in_a_dry_run(answer):
     await set_brake(api := creating(answer), BRAKE, dry_run=True)
-    assert (api.create.await_args.kwargs, api.replace.await_count) == ({"dry_run": True}, 0)
+    assert (api.create.await_args.kwargs["dry_run"], api.replace.await_count) == (True, 0)
     await set_brake(api, BRAKE)
     metadata = api.replace.await_args.args[2]["metadata"]
     assert (metadata["resourceVersion"], metadata["labels"]) == ("7", {"team": "shop"})
