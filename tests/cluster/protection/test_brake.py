@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import copy
 import json
 import random
 import shlex
@@ -12,6 +13,7 @@ import yaml
 
 from etcdmaint.api.custom_resources.brake import (
     COMMON_MANAGERS,
+    ETCD_BRAKES,
     NEVER_BRAKED,
     SPARED_MANAGERS,
     Brake,
@@ -283,7 +285,7 @@ def test_a_policy_that_is_kept_to_named_resources_brakes_those_and_no_other(scen
         assert (patch(admin, report, touched()), patch(admin, unlisted, touched())) == (403, 200)
 
 
-def test_a_brake_on_updates_denies_one_managers_changes_and_nothing_else(scene):
+def test_a_brake_on_updates_denies_one_managers_changes_and_nothing_else(scene, brake):
     client, reports = scene.client("admin"), PATHS[REPORTS].format("shop")
     others = created(client, MAPS, "others")
     elsewhere = created(client, PATHS["configmaps"].format("scanner"), "elsewhere")
@@ -291,16 +293,20 @@ def test_a_brake_on_updates_denies_one_managers_changes_and_nothing_else(scene):
     report = created(client, reports, "prices", REPORT)
     own = created(client, MAPS, "prices", manager=WRITER)
     assert client.send("DELETE", leaving) == 200
-    brake = wire(on_updates(), reason="Ask the platform team.")
-    for each in (wire(on_updates(REPORTS)), brake):
-        scene.plane.api.request("POST", BRAKES, each)
+    scene.plane.api.request("POST", BRAKES, wire(on_updates(REPORTS)))
 
-    until(lambda: patch(client, own, touched()) == 403, "the brake is in force")
+    done = brake(*shlex.split(on_updates().command)[2:], "--reason=Ask the platform team.")
 
+    assert (done.code, done.err) == (0, "")
+    assert f"denies updates of configmaps in namespace shop with field manager {WRITER}" in done.out
+    rows = json.loads(brake("-o", "json").out)["brakes"]
+    assert [(row["operation"], row["state"]) for row in rows] == [("Update", "InForce")] * 2
+    name, end = rows[0]["name"], rows[0]["until"]
+    until(lambda: patch(client, own, touched()) == 403, "the second of its last write has ended")
     assert (
-        f"It denies updates of configmaps by the field manager {WRITER} until {brake['spec']['until']}, "
+        f"It denies updates of configmaps by the field manager {WRITER} until {end}, "
         "because etcd stores the whole object again for each update. Ask the platform team. An administrator "
-        f"can lift it: kubectl delete etcdbrake {brake['metadata']['name']}"
+        f"can lift it: kubectl delete etcdbrake {name}"
     ) in client.message
     stored = scene.plane.api.request("GET", own)
     changed = stored | {"data": {"price": "2"}}
@@ -323,10 +329,10 @@ def test_a_brake_on_updates_denies_one_managers_changes_and_nothing_else(scene):
     assert client.create("configmaps", "shop", manager=WRITER) == 201
     assert client.send("DELETE", others) == 200
 
-    end = wire(on_updates(), seconds=1)["spec"]
-    scene.plane.api.request("PATCH", f"{BRAKES}/{on_updates().name}", {"spec": end})
+    soon = wire(on_updates(), seconds=1)["spec"]
+    scene.plane.api.request("PATCH", f"{BRAKES}/{name}", {"spec": soon})
     until(lambda: patch(client, own, touched()) == 200, "the brake ends")
-    assert datetime.now(UTC) >= datetime.fromisoformat(end["until"])
+    assert datetime.now(UTC) >= datetime.fromisoformat(soon["until"])
 
 
 def test_another_client_can_restore_an_older_copy_under_a_brake_on_updates(scene):
@@ -334,12 +340,14 @@ def test_another_client_can_restore_an_older_copy_under_a_brake_on_updates(scene
 
     def restore(path, seconds):
         """Send a copy in which the writer's stamp is so many seconds from now."""
-        copy = scene.plane.api.request("GET", path) | {"data": {"restored": str(seconds)}}
+        older = scene.plane.api.request("GET", path) | {"data": {"restored": str(seconds)}}
         stamp = f"{datetime.now(UTC) + timedelta(seconds=seconds):%Y-%m-%dT%H:%M:%SZ}"
-        copy["metadata"]["managedFields"][0] |= {"manager": WRITER, "time": stamp}
-        copy["metadata"]["managedFields"][0]["fieldsV1"] = {"f:metadata": {"f:labels": {"f:a": {}}}}
-        del copy["metadata"]["managedFields"][1:]
-        status = client.send("PUT", f"{path}?fieldManager=backup", copy)
+        older["metadata"]["managedFields"][0] |= {"manager": WRITER, "time": stamp}
+        older["metadata"]["managedFields"][0]["fieldsV1"] = {
+            "f:metadata": {"f:labels": {"f:a": {}}}
+        }
+        del older["metadata"]["managedFields"][1:]
+        status = client.send("PUT", f"{path}?fieldManager=backup", older)
         assert status != 200 or stamp in client.message
         return status
 
@@ -382,7 +390,7 @@ def test_no_brake_on_updates_applies_to_what_a_cluster_needs_or_to_its_status(sc
     assert patch(client, f"{crd}/status", {"status": {"acceptedNames": {"singular": "x"}}}) == 200
 
 
-def test_the_policy_sees_updates_only_if_a_value_asks_for_that(scene):
+def test_the_policy_sees_updates_only_if_a_value_asks_for_that(scene, brake):
     client, stored = scene.client("admin"), wire(on_updates())
     path = created(client, MAPS, "unseen")
     scene.plane.api.request("POST", BRAKES, stored)
@@ -394,10 +402,45 @@ def test_the_policy_sees_updates_only_if_a_value_asks_for_that(scene):
         assert (policy.covers_updates, policy.brakes_runaway_writers) == (False, False)
         assert client.create("configmaps", "shop", manager=WRITER) == 201
         assert client.send("POST", f"{BRAKES}?dryRun=All", stored) == 409
+        listed, refused = brake(), brake(*shlex.split(on_updates().command)[2:])
+        assert "NotEnforced" in listed.out
+        assert "brake.updates" in listed.err
+        assert (refused.code, "--set brake.updates=true" in refused.err) == (1, True)
         until(lambda: "brake.updates" in warnings_for(scene, stored["spec"]), "it warns")
         automatic, operator = wire(on_updates(REPORTS), automatic=True), scene.client(OPERATOR)
         until(lambda: operator.send("POST", f"{BRAKES}?dryRun=All", automatic) == 403, "it limits")
         assert "brake.runawayWriters" in operator.message
+
+
+def test_updates_are_refused_if_the_crd_would_make_it_a_brake_on_new_objects(scene, brake):
+    crd = (
+        f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{ETCD_BRAKES.plural}.etcdmaint.io"
+    )
+    versions = scene.plane.api.request("GET", crd)["spec"]["versions"]
+    older = copy.deepcopy(versions)
+    spec = older[0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+    del spec["properties"]["operation"], spec["x-kubernetes-validations"]
+
+    def keeps_operation():
+        answer = scene.plane.api.request("POST", f"{BRAKES}?dryRun=All", wire(on_updates()))
+        return "operation" in answer["spec"]
+
+    scene.plane.api.request("PATCH", crd, {"spec": {"versions": older}})
+    try:
+        until(lambda: not keeps_operation(), "the CRD drops the field")
+        done = brake(*shlex.split(on_updates().command)[2:])
+        assert (done.code, scene.brakes()) == (1, [])
+        assert "the CRD etcdbrakes.etcdmaint.io is too old" in done.err
+    finally:
+        scene.plane.api.request("PATCH", crd, {"spec": {"versions": versions}})
+        until(keeps_operation, "the CRD has the field again")
+
+
+@pytest.mark.parametrize(
+    ("manager", "note"), [("kubectl-edit", "would mend the cause"), ("manager", "add --namespace")]
+)
+def test_a_brake_on_the_updates_of_many_clients_says_so(brake, manager, note):
+    assert note in brake("configmaps", f"--manager={manager}", "--updates", "--dry-run").err
 
 
 def test_one_value_lets_the_operator_brake_the_writers_that_its_own_rule_allows(scene):
@@ -461,6 +504,7 @@ def test_no_brake_applies_to_what_a_cluster_needs(scene, brake):
         (["secrets", "-n", "scaner"], "no Namespace 'scaner'"),
         (["secrets", "--user=system:serviceaccount:shop:nosuch"], "no ServiceAccount 'nosuch'"),
         (["secrets", "--user=USER"], "system:serviceaccount:NAMESPACE:NAME"),
+        (["secrets", "-n", "shop", "--updates"], "needs --manager"),
         (["--lift"], "RESOURCE"),
         (["secrets", "-A", "--name=mine"], "needs --lift"),
         (["secrets", "--delete-ended"], "cannot be given with a RESOURCE"),
@@ -552,6 +596,17 @@ def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, comm
     assert advice in diagnose(endpoints(etcd)).screen
     again = command(*with_brake)
     assert again.code == 4
-    assert "etcd has filled up under the brake" in again.out, again.err
+    assert "etcd has filled up under the brake" in again.err
     assert command("brake", REPORTS, "--lift", scene.kubeconfig).code == 0
     assert scene.brakes() == []
+
+    on_writer = ("--brake=configmaps", *on_updates(manager="shop").flags("--brake-"))
+    assert (
+        f"rescue {' '.join(on_writer)}"
+        in command("brake", "configmaps", *on_updates(manager="shop").flags(), scene.kubeconfig).err
+    )
+    scene.plane.api.request("DELETE", PATHS[REPORTS].format("scanner"))
+    done = command(*rescue, scene.kubeconfig, *on_writer)
+    assert (done.code, "denies updates of configmaps" in done.out) == (0, True), done
+    churned = f"{MAPS}/churn"
+    assert [patch(scene.shop, churned, touched(), each) for each in ("shop", WRITER)] == [403, 200]
