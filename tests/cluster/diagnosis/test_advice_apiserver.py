@@ -6,7 +6,7 @@ import json
 import pytest
 
 from tests.cluster import chart
-from tests.cluster.flooding import PATHS, Client
+from tests.cluster.flooding import PATHS, Client, body_of
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.processes import wait_until
 from tests.controlplane.quota import fill_exactly
@@ -119,6 +119,29 @@ def test_a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake(start, tmp_pa
         scene.step("Only after a deletion: Drop all history")
         scene.step("Give free space back")
         scene.assert_works()
+
+
+def test_a_writer_that_rewrites_an_object_is_braked_alone(start, tmp_path, monkeypatch):
+    scene, path = start(quota=32), PATHS["configmaps"].format("default")
+    with ControlPlane(tmp_path / "plane", etcd=scene.cluster) as plane:
+        monkeypatch.setenv("KUBECONFIG", str(plane.kubeconfig()))
+        install = f"install etcdmaint {chart.CHART} -n etcdmaint --create-namespace --no-hooks"
+        where = {"folder": tmp_path, "kubeconfig": plane.kubeconfig()}
+        chart.helm(*install.split(), "--set=brake.updates=true", **where)
+        client = Client(plane, "admin")
+        scene.callback(client.link.close)
+
+        def rewrite(manager):
+            body = body_of("configmaps", "default", 50_000, name="prices")
+            return client.send("PUT", f"{path}/prices?fieldManager={manager}", body)
+
+        assert client.create("configmaps", "default", manager="deployer", name="prices") == 201
+        scene.write(lambda *_: rewrite("price-sync"), 5)
+        assert scene.diagnose() == "AT RISK"
+        scene.load.close()
+        scene.step("deny the updates of configmaps by price-sync")
+        wait_until(lambda: rewrite("price-sync") == 403, "the second of its last write ends", 10)
+        assert rewrite("deployer") == 200
 
 
 def test_pods_that_fill_etcd_are_deleted_after_the_rescue(start, tmp_path):

@@ -41,6 +41,7 @@ volume = scene("a_failed_copy_is_deleted_and_the_volume_enlarged")
 large = scene("a_large_value_is_made_smaller")
 unreadable = scene("objects_that_cannot_be_read_are_made_readable")
 flood = scene("a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake")
+runaway = scene("a_writer_that_rewrites_an_object_is_braked_alone")
 plain = scene("the_only_member_is_rescued_by_a_plain_etcd[3.7]")
 
 API_SERVER = Followed("test_the_cures_for_kubernetes_are_followed_and_not_advised_again")
@@ -97,6 +98,7 @@ STEPS = {
     "membership.distant_leader_findings": [NETWORK],
     "membership.stray_endpoint_findings": [removed("leave it out"), removed("To bring it back")],
     "brake.brake_steps": [WARNING, flood("helm upgrade"), flood("etcdmaint brake")],
+    "brake._update_brake_step": [runaway("--updates")],
     "brake.rescue_with_brake_steps": [flood("rescue --brake")],
     "conclusions._failed_checks": ["See TABLES."],
     "conclusions._GIVE_ROOT": [

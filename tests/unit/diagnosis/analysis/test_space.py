@@ -10,7 +10,9 @@ from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel, ObjectGroup,
 from etcdmaint.diagnosis.remedies.quota_steps import raise_quota_step
 from etcdmaint.etcd.reachability import UnreachableReason
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.storage.attribution import Stamp
 from etcdmaint.storage.footprint import ByteRange
+from etcdmaint.storage.writes.stamps import StampedWrite
 from tests.unit.diagnosis.diagnosing import (
     EVENTS,
     FLAGS,
@@ -95,6 +97,42 @@ RESCUE = (
 def test_a_brake_is_advised_only_where_it_would_deny_the_cause(cause, facts, advised):
     diagnosis = diagnosed(
         FILLED, live_bytes=93 * MIB, largest_groups=(cause,), **{"has_brake_policy": True} | facts
+    )
+    assert [
+        each.removesuffix(f" {FLAGS}") for each in commands(diagnosis) if "brake" in each
+    ] == advised
+
+
+def rewritten(manager="trivy", resource=REPORTS.resource, namespace="default", seconds=(1, 2)):
+    stamps = (Stamp(each, frozenset({manager})) for each in seconds)
+    return tuple(StampedWrite(resource, namespace, 1000, each) for each in stamps)
+
+
+@pytest.mark.parametrize(
+    ("writes", "is_installed", "advised"),
+    [
+        (rewritten(), True, [f"{BRAKE} --updates"]),
+        (rewritten("kubectl-edit") + rewritten(), True, [f"{BRAKE} --updates"]),
+        (rewritten(), False, []),
+        (rewritten(seconds=(1, 1)), True, []),
+        (rewritten("kube-controller-manager"), True, []),
+        (rewritten("manager", namespace=""), True, []),
+        (rewritten(namespace="kube-system"), True, []),
+        (rewritten(resource="secrets"), True, []),
+    ],
+)
+def test_a_brake_on_updates_is_advised_only_for_a_measured_writer(writes, is_installed, advised):
+    diagnosis = diagnosed(
+        member(size=95, in_use=95, quota=100),
+        live_bytes=10 * MIB,
+        history_bytes=85 * MIB,
+        most_history_groups=(REPORTS,),
+        most_written_groups=(REPORTS,),
+        writes_are_mostly_updates=True,
+        stamped_writes=writes,
+        seconds_until_full=50,
+        forecast_basis="at this pace",
+        has_brake_policy=is_installed,
     )
     assert [
         each.removesuffix(f" {FLAGS}") for each in commands(diagnosis) if "brake" in each
