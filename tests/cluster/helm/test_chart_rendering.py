@@ -539,6 +539,17 @@ def test_brakes_come_with_a_warning_where_a_policy_can_refuse_objects_in_a_new_n
     assert ("404 Not Found" in done.stdout) is is_affected
 
 
+@pytest.mark.parametrize("value", ["enabled", "updates", "runawayWriters"])
+def test_each_value_for_brakes_installs_them_and_only_two_cover_updates(tmp_path, value):
+    text = template(tmp_path, f"--set=brake.{value}=true", version="--kube-version=1.31.0").stdout
+    assert "name: etcdbrakes.etcdmaint.io" in text
+    assert "404 Not Found" in text
+    covers_updates = value != "enabled"
+    assert ("operations: [UPDATE]" in text) is covers_updates
+    assert ("It can refuse an update" in text) is covers_updates
+    assert ("name: etcdmaint-brake-limits" in text) is (value == "runawayWriters")
+
+
 def test_brakes_can_use_a_crd_that_is_there(rendered):
     manifests = rendered("--set=brake.enabled=true,crds.etcdBrake.install=false")
     names = [each["metadata"]["name"] for each in manifests]

@@ -6,6 +6,7 @@ import copy
 import json
 import random
 import shlex
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -26,7 +27,7 @@ from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.protection.brakes.objects import delete_if_ended, read_policy
 from tests.cluster import chart
-from tests.cluster.flooding import BRAKES, OPERATOR, PATHS, REPORTS, Scene
+from tests.cluster.flooding import BRAKES, OPERATOR, PATHS, REPORTS, Scene, body_of
 from tests.cluster.operators import until
 from tests.etcd.commandline import PatientCommandLine, endpoints
 
@@ -333,6 +334,18 @@ def test_a_brake_on_updates_denies_one_managers_changes_and_nothing_else(scene, 
     scene.plane.api.request("PATCH", f"{BRAKES}/{name}", {"spec": soon})
     until(lambda: patch(client, own, touched()) == 200, "the brake ends")
     assert datetime.now(UTC) >= datetime.fromisoformat(soon["until"])
+
+
+def test_a_brake_on_updates_covers_both_apis_for_events_and_can_be_kept_to_a_user(scene):
+    event = body_of("events", "shop", 10)
+    del event["metadata"]
+    core = created(scene.shop, PATHS["events"].format("shop"), "repeated", event)
+    scene.plane.api.request("POST", BRAKES, wire(replace(on_updates("events"), user="scanner")))
+
+    until(lambda: patch(scene.scanner, core, touched()) == 403, "the brake is in force")
+
+    newer = core.replace("/api/v1", "/apis/events.k8s.io/v1")
+    assert [patch(each, newer, touched()) for each in (scene.scanner, scene.shop)] == [403, 200]
 
 
 def test_another_client_can_restore_an_older_copy_under_a_brake_on_updates(scene):
