@@ -177,7 +177,7 @@ OF_A_RUN = {
         "3.5.4", lambda model: model.run_release("3.5.4"), lifted_by="--allow-unsafe-version=3.5.4"
     ),
     "disk": Guard("NoDiskSpace", flags="--volume-size=600Mi -o wide"),
-    "time": Guard("TurnTooLong", flags="--max-turn=1ms -o wide"),
+    "time": Guard("TurnTooLong", ModelledEtcd.record_rate, flags="--max-turn=1ms -o wide"),
 }
 OF_A_REWRITE = {
     "file": Guard("`etcdmaint defrag --all`", filled(0.1, 0.96)),

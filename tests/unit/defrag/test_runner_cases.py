@@ -1014,6 +1014,31 @@ class TestTheTimeThatATurnMayTake:
         result, _ = self.run(self.LIVENESS, dry_run=True)
         assert {row.reason for row in result.state.rows} == {"TurnTooLong"}
 
+    @pytest.mark.parametrize("dry_run", [False, True])
+    def test_the_assumed_rate_does_not_keep_a_full_etcd_full(self, dry_run: bool) -> None:
+        world = self.full_world(1.0)
+        process = Process(world, "1", liveness=self.LIVENESS)
+        result = timeless(process.sweep(dry_run=dry_run).run())
+        assert {row.reason for row in result.state.rows}.isdisjoint({"TurnTooLong"})
+        assert (result.ending, world.nospace) == (RunOutcome.DONE, dry_run)
+        risk = "may be blocked for longer than the liveness probe of Pod kube-system/etcd-m1 allows"
+        assert sum(risk in note for note in result.state.note_texts) == dry_run
+
+    @pytest.mark.parametrize(("seconds", "asked"), [(9.0, 2), (13.0, 1)])
+    def test_under_nospace_the_second_member_follows_if_the_first_has_fitted(
+        self, seconds: float, asked: int
+    ) -> None:
+        """With the reserve, 9 s exceed the probe's 11 s."""
+        world = self.full_world(seconds)
+        timeless(Process(world, "1", liveness=self.LIVENESS).sweep().run())
+        assert sum(member.asked for member in world.members.values()) == asked
+
+    def full_world(self, seconds: float) -> World:
+        world = World([seconds, seconds], nospace=True)
+        for member in world.members.values():
+            member.in_use, member.db_size = 500 * MIB, 900 * MIB
+        return world
+
     def test_max_turn_wins_and_is_warned_of_above_the_probe(self) -> None:
         result, _ = self.run(self.LIVENESS, max_turn=60.0)
         assert result.ending is RunOutcome.DONE

@@ -33,7 +33,16 @@ from etcdmaint.protection.readiness import AllowedActions
 from etcdmaint.protection.rescue.dialler import RescueDialler
 from etcdmaint.protection.sampler import ClusterSampler
 from tests.unit.clock import FakeClock
-from tests.unit.protection.parts import GIB, QUOTA, SHORT_PROBE, TARGET, cluster_of, rescuer, using
+from tests.unit.protection.parts import (
+    GIB,
+    QUOTA,
+    SHORT_PROBE,
+    TARGET,
+    cluster_of,
+    measured_turns,
+    rescuer,
+    using,
+)
 
 
 async def test_a_quota_that_the_first_scrape_missed_is_known_at_the_next_sample():
@@ -206,11 +215,24 @@ async def test_a_rescue_does_not_fall_back_on_members_that_are_outdated_or_were_
 async def test_the_promise_is_judged_by_the_size_after_a_compaction(
     monkeypatch, changes, settings, probes, live, reason
 ):
-    one, _ = rescuer(monkeypatch, FakeClock(stepped=True), probes=probes, live=live * GIB)
+    clock = FakeClock(stepped=True)
+    one, _ = rescuer(
+        monkeypatch, clock, probes=probes, live=live * GIB, turns=measured_turns(clock)
+    )
     sizes = {"db_size": 7 * GIB, "db_size_in_use": 6 * GIB, "db_size_quota": 8 * GIB}
     cluster = cluster_of(using(0, **sizes | changes))
     await one.step(cluster, replace(TARGET, **settings), AllowedActions(rescue=True))
     assert one.condition.reason == reason
+
+
+@pytest.mark.parametrize(
+    ("probes", "max_turn"), [(SHORT_PROBE, None), (SHORT_PROBE, 3600), (None, 30)]
+)
+async def test_an_assumed_rate_is_no_obstacle_to_the_rescue(monkeypatch, probes, max_turn):
+    one, _ = rescuer(monkeypatch, FakeClock(stepped=True), probes=probes, live=4 * GIB)
+    cluster = cluster_of(using(0, db_size=7 * GIB, db_size_in_use=6 * GIB, db_size_quota=8 * GIB))
+    await one.step(cluster, replace(TARGET, max_turn=max_turn), AllowedActions(rescue=True))
+    assert one.condition.reason == "Protected"
 
 
 @pytest.mark.parametrize(

@@ -129,6 +129,29 @@ def test_without_alarm_compacts_and_defragments_whether_or_not_it_is_armed(model
     assert compacted >= head
 
 
+def test_an_assumed_rate_does_not_refuse_a_rescue(model):
+    """At 50 MB/s, the live data takes longer than the limit. The model's disk is faster."""
+    fill_with_live_values(model, history=0.6)
+    said = model.run("rescue", "--keep=0s", "--yes", "--max-turn=15s")
+    assert (said.code, state(model)[2:]) == (0, (False, [True] * 3)), said.everything
+    assert said.everything.count("The disk is not measured yet") == 1
+
+
+@pytest.mark.parametrize(("turn", "keeps_history"), [("1h", True), ("15s", False)])
+def test_history_is_copied_too_only_if_the_assumed_rate_has_time_for_it(
+    model, free, turn, keeps_history
+):
+    model.fill(0.97)
+    model.compact()
+    model.loop.run_until_complete(asyncio.sleep(600))  # On the virtual clock, the compaction ends.
+    model.fill(0.45)
+    model.etcd.alarms.add(model.members[0].id)
+    free(100_000 * MIB)
+    compacted = state(model)[1]
+    said = model.run("rescue", "--keep=0s", "--yes", f"--max-turn={turn}")
+    assert (said.code, state(model)[1] == compacted) == (0, keeps_history), said.everything
+
+
 def test_without_alarm_compacts_nothing_if_the_release_may_not_be_defragmented(model):
     model.fill(0.97)
     model.run_release("3.5.5")

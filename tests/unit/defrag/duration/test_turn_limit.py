@@ -107,7 +107,9 @@ def test_a_turn_is_predicted_from_the_turns_before_it(
     run: list[PastTurn], kept: list[PastTurn], seconds: float, assumed: bool
 ) -> None:
     """500 MB in use on member 1."""
-    assert predict(1, 500 * MB, run, kept) == TurnPrediction(pytest.approx(seconds), assumed)
+    assert predict(1, 500 * MB, run, kept) == TurnPrediction(
+        pytest.approx(seconds), assumed, is_rate_of_this_run=bool(run)
+    )
 
 
 def test_a_rate_that_is_assumed_is_called_so() -> None:
