@@ -1,9 +1,13 @@
 """All decisions share one reading of a member's /metrics, and a sample never changes. etcd is a stand-in."""
 
+import asyncio
+
 import pytest
 
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.protection.early_compaction.backend import BackendMetrics
 from etcdmaint.protection.sampler import ClusterSampler
+from etcdmaint.storage.usage import file_bytes
 from tests.unit.clock import FakeClock
 from tests.unit.protection.parts import TARGET, cluster_of, using
 
@@ -55,3 +59,23 @@ async def test_a_member_that_misses_a_read_keeps_its_last_page_with_its_age(cloc
         sample.with_metrics_since(clock.monotonic() - max_age).observation.metrics
         for max_age in (59, 61)
     ] == [{}, {1: PAGE}]
+
+
+async def test_a_member_that_hangs_does_not_distort_the_write_rate_of_another(clock):
+    sampler, cluster = ClusterSampler(clock), cluster_of(using(10))
+    backend, rates = BackendMetrics(clock, sampler), []
+
+    async def serve(member_id, timeout):
+        if member_id == 2:
+            return await clock.sleep(timeout)
+        puts = round(100 * clock.monotonic())
+        return MemberMetrics(puts=puts, put_bytes=1000 * puts)
+
+    cluster.metrics.side_effect = serve
+    slow = asyncio.create_task(sampler.read_metrics(cluster, [1, 2], "volumes", timeout=5))
+    for _ in range(8):
+        await clock.advance(1.1)
+        await backend.read(cluster, [1])
+        rates.append(backend.written_bytes_per_second)
+    await slow
+    assert rates[1:] == pytest.approx([100 * file_bytes(1000)] * 7)
