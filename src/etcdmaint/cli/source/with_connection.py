@@ -15,7 +15,7 @@ import functools
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -31,6 +31,7 @@ from etcdmaint.cli.source.allowed import (
     Flags,
     SourceRule,
 )
+from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.connection_flags import (
     TUNNEL_DIAL_SECONDS,
     options_for_sources,
@@ -44,10 +45,6 @@ lazy from etcdmaint.cli.source.storage_prefix import keyspace_of_source
 lazy from etcdmaint.etcd.local.disk import LocalDisks
 lazy from etcdmaint.etcd.local.host import LocalHosts
 lazy from etcdmaint.keyspace import Keyspace
-
-if TYPE_CHECKING:
-    pass
-from etcdmaint.cli.source.connection import ConnectionOptions
 
 
 def with_connection[Command: Callable[..., Any]](
