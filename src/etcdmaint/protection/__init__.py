@@ -11,5 +11,5 @@ rescue needs beforehand.
 
 `sampler.py` reads the sizes, alarms and /metrics into a `sample.py`, on which all decisions rest. `contents.py`
 samples the values, and `incidents.py` records what was done. `writer_search.py` names the writer. `outlook.py`
-says what protection would absorb while it is off.
+says what would limit protection while it is off, and `log_room.py` how much raft log the hosts can still take.
 """

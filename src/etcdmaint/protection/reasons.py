@@ -19,6 +19,7 @@ class NotProtected(StrEnum):
     LIVE_DATA_GROWS = "LiveDataGrows"
     LIVE_DATA_TOO_LARGE = "LiveDataTooLarge"
     LOG_IN_MEMORY = "LogFillsMemory"
+    LONG_LOG = "LongRaftLog"
     HOLDS = "ProtectionHolds"
     CORRUPT = "CorruptAlarm"
     LEARNER = "Learner"

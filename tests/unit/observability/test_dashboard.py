@@ -67,7 +67,10 @@ def test_an_outage_without_a_rescue_is_marked_and_another_applications_keys_are_
         return Incident(type="NoSpace", first_seen_at=at, last_seen_at=at, cause=cause)
 
     protector = SimpleNamespace(
-        is_on_hold_near_quota=False, acted_at={}, incidents=(outage(100), outage(900))
+        is_on_hold_near_quota=False,
+        log_room_bytes=None,
+        acted_at={},
+        incidents=(outage(100), outage(900)),
     )
     protector.sampler = ClusterSampler(SystemClock())
     metrics.PROTECTION_INCIDENT.samples.clear()
