@@ -137,16 +137,13 @@ class MemberKeyReader:
     def _ranges(self) -> RangeReader:
         return RangeReader(self.client, serializable=self.alone, timeout=self.timeout)
 
-    async def read(
-        self, key: bytes, end: bytes = b"", *, revision: int = 0, keys_only: bool = False
-    ) -> KeyValue | None:
+    async def read(self, key: bytes, end: bytes = b"", *, revision: int = 0) -> KeyValue | None:
         """Return the key, or the first one before `end`, now or at `revision`. Raises EtcdError."""
         response = await self.client.range(
             key,
             end,
             limit=1,
             revision=revision,
-            keys_only=keys_only,
             serializable=self.alone,
             timeout=self.timeout,
         )

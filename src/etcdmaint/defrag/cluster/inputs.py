@@ -5,11 +5,10 @@ A run builds them from its observations (`write_load.py`), and `diagnose` from i
 """
 
 import math
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from fractions import Fraction
 
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.etcd.target import SettingNames
 from etcdmaint.health.leadership.leases import LeaseSample
 from etcdmaint.health.room.filling import seconds_until_full
 from etcdmaint.health.room.quota import HEADROOM_LIMIT
@@ -82,5 +81,3 @@ class QuotaCheckInputs:
     """The growth of each voter's file."""
     compaction_wait_seconds: float | None = None
     """How much longer the member's compaction may be waited for; None if there is none."""
-    setting_names: SettingNames = field(default_factory=SettingNames)
-    """How advice names the settings."""
