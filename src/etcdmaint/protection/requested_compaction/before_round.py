@@ -16,10 +16,7 @@ from typing import Final
 
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.compaction.steps.decision import CompactionAllowance, LimitedBy
-from etcdmaint.compaction.steps.stepped import (
-    SteppedCompaction,
-    needs_no_steps,
-)
+from etcdmaint.compaction.steps.stepped import SteppedCompaction, needs_no_steps
 from etcdmaint.errors import EtcdmaintError, NoDiskSpace
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health.consistency import MembersDiffer, require_same_data
