@@ -20,22 +20,10 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from etcdmaint.cli.options import (
-    KEYSPACE,
-    VOLUME_SIZE,
-    option_group,
-)
-from etcdmaint.cli.source.allowed import (
-    READS_ETCD,
-    EtcdSource,
-    Flags,
-    SourceRule,
-)
+from etcdmaint.cli.options import KEYSPACE, VOLUME_SIZE, option_group
+from etcdmaint.cli.source.allowed import READS_ETCD, EtcdSource, Flags, SourceRule
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.cli.source.connection_flags import (
-    TUNNEL_DIAL_SECONDS,
-    options_for_sources,
-)
+from etcdmaint.cli.source.connection_flags import TUNNEL_DIAL_SECONDS, options_for_sources
 from etcdmaint.cli.source.default_endpoint import explaining_default_endpoint
 from etcdmaint.cli.source.file_input import checking_file
 from etcdmaint.cli.source.given_options import GivenOptions, SourcePolicy, current_policy
