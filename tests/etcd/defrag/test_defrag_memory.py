@@ -57,6 +57,6 @@ def test_a_rescue_in_vain_is_refused_and_the_way_out_works(etcdmaint, etcd_clust
     said = etcdmaint("rescue", "--yes", endpoints(cluster))
     text = " ".join(said.err.split())
     assert (said.code, member.defrag_count(), compacted_to(member) <= 0) == (4, 0, True), text
-    assert "With --without-alarm, this command lets etcd use the last" in text
+    assert "With --without-alarm, this command drops the history, and lets etcd use" in text
     assert etcdmaint("rescue", "--yes", "--without-alarm", endpoints(cluster)).code == 0
     member.gateway.put(b"again", b"writable")

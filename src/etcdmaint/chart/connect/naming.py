@@ -19,8 +19,8 @@ from etcdmaint.kube.resources import FIELD_MANAGER
 from etcdmaint.storage.kube_system import read_digest
 
 _NEEDS_NAME = (
-    "Any other etcd, such as an application's, needs `connect --name NAMESPACE/NAME`. "
-    "Its key then goes into that namespace"
+    "Any other etcd, such as an application's, needs `connect --name NAMESPACE/NAME`, with another name "
+    f"than {CONTROL_PLANE}. Its key then goes into that namespace"
 )
 
 
