@@ -6,14 +6,17 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.defrag.outcome import print_run_advice
+from etcdmaint.defrag.duration.turn_limit import PastTurn
+from etcdmaint.defrag.member.stored_turns import TURNS_KEY, encode
 from etcdmaint.defrag.record import RunOutcome, RunState
 from etcdmaint.defrag.rule import DefragRule
 from etcdmaint.errors import AuthenticationRequired, PermissionDenied, RPCTimeout
+from etcdmaint.etcd.types import KeyValue
 from tests.unit.defrag.steps import member, target
 from tests.unit.protection.rescues import FakeHistory, full, rescuing
 
 from .interference import Scene
-from .pretended import MIB, PretendedClient, timeless
+from .pretended import BEGINNING, MIB, PretendedClient, timeless
 
 
 def locked(scene):
@@ -136,6 +139,8 @@ def test_it_asks_for_the_role_root(answer, rule, words, advice, monkeypatch, cap
 def test_the_plan_of_a_rescue_warns_and_does_not_refuse(monkeypatch):
     monkeypatch.setattr(PretendedClient, "hash_kv", AsyncMock(side_effect=PermissionDenied("no")))
     world = full(live=True)
+    turn = PastTurn(member_id=1, size=500_000_000, seconds=10.0, finished_at=BEGINNING)
+    world.keys[TURNS_KEY] = KeyValue(TURNS_KEY, encode([turn]), 1, 1, 1, 0)
     rescue = replace(rescuing(world, FakeHistory(world), max_turn=1.0), collects_warnings=True)
     told = " ".join(timeless(rescue.preview()).warnings)
     assert "The rescue would fail to defragment: only an etcd user with the role root" in told
