@@ -691,6 +691,21 @@ tests:
         runbook: docs/runbooks/Flood.md
   - {alertname: EtcdBrakeInForce, eval_time: 40m}
 
+- name: A controller's updates are braked
+  interval: 1m
+  input_series:
+  - series: etcdmaint_brake_end_timestamp_seconds{namespace="a", kind="EtcdConnection", name="own", resource="configmaps", object_namespace="shop", manager="price-sync", automatic="true", operation="Update"}
+    values: 600x5
+  alert_rule_test:
+  - alertname: EtcdBrakeInForce
+    eval_time: 1m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: a, name: own, kind: EtcdConnection, resource: configmaps, object_namespace: shop, manager: price-sync, operation: Update}
+      exp_annotations:
+        summary: etcdmaint denies price-sync its updates of configmaps in namespace shop, because they were filling etcd.
+        description: Mend or stop price-sync, and lift the brake. `etcdmaint brake` lists the brakes.
+        runbook: docs/runbooks/Flood.md
+
 - name: One of two replicas holds for some minutes
   interval: 1m
   input_series:

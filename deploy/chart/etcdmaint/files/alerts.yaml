@@ -113,16 +113,19 @@ groups:
       runbook: docs/runbooks/Flood.md
   - alert: EtcdBrakeInForce
     expr: |-
-      max by (cluster, namespace, name, kind, resource, object_namespace, user, manager) (
+      max by (cluster, namespace, name, kind, resource, object_namespace, user, manager, operation) (
         etcdmaint_brake_end_timestamp_seconds{automatic="true"}) > time()
     keep_firing_for: 10m
     labels:
       severity: critical
     annotations:
       summary: >-
-        etcdmaint denies new {{ $labels.resource }}{{ with $labels.object_namespace }} in namespace {{ . }}{{ end }},
+        etcdmaint denies {{ if $labels.operation }}{{ $labels.manager }} its updates of{{ else }}new{{ end }}
+        {{ $labels.resource }}{{ with $labels.object_namespace }} in namespace {{ . }}{{ end }},
         because they were filling etcd.
-      description: Stop the writer, delete its objects, and lift the brake. `etcdmaint brake` lists the brakes.
+      description: >-
+        {{ if $labels.operation }}Mend or stop {{ $labels.manager }},{{ else }}Stop the writer, delete its objects,{{ end }}
+        and lift the brake. `etcdmaint brake` lists the brakes.
       runbook: docs/runbooks/Flood.md
   - alert: EtcdProtectionCannotAct
     # An absent member is left to EtcdUnreachable while a majority answers and etcd is not full.

@@ -5,6 +5,7 @@
 | `protection` | Compacts early, and rescues a full etcd | Every replica |
 | `contender` | Takes part in the election of who compacts | Every replica |
 | `floods` | Looks for floods of new objects, and brakes them | The leader |
+| `runaways` | Brakes a client whose updates would fill etcd | The leader, for its own cluster |
 | `measuring` | Measures etcd for policies and metrics, and writes the status | The leader |
 | `frames` | Warns of compressed values that outlast their configuration | The leader, for an EtcdConnection |
 
@@ -24,8 +25,10 @@ from etcdmaint.handlers.clusters.measuring import MeasuringDependencies, Measuri
 from etcdmaint.handlers.compaction.contenders import ContenderTask
 from etcdmaint.handlers.monitor.dialer import Dialer
 from etcdmaint.handlers.monitor.etcd_monitor import ConnectionIntervals, EtcdMonitor
+from etcdmaint.handlers.protection.brakes import may_be_own_etcd
 from etcdmaint.handlers.protection.floods import FloodReadLimits, FloodTask
 from etcdmaint.handlers.protection.protectors import ProtectionTask
+from etcdmaint.handlers.protection.runaways import RunawayTask
 from etcdmaint.handlers.runtime.controller import AnyController, StoredObject
 from etcdmaint.handlers.runtime.etcd_task import EtcdTask
 from etcdmaint.kube.client import Json
@@ -69,13 +72,21 @@ class ManagedEtcd(StoredObject):
         )
         self.contender = ContenderTask(controller, self, self._new_monitor(), compactors)
         self.floods: FloodTask | None = None
+        self.runaways: RunawayTask | None = None
         self.measuring: MeasuringTask | None = None
         self.frames: EtcdTask | None = None
 
     @property
     def tasks(self) -> list[EtcdTask]:
         """The tasks that this etcd has now."""
-        tasks = self.protection, self.contender, self.measuring, self.floods, self.frames
+        tasks = (
+            self.protection,
+            self.contender,
+            self.measuring,
+            self.floods,
+            self.runaways,
+            self.frames,
+        )
         return [each for each in tasks if each is not None]
 
     def add_leader_tasks(self, leader: LeaderDependencies) -> None:
@@ -87,6 +98,10 @@ class ManagedEtcd(StoredObject):
             leader.flood_limits,
             on_condition_changed=self._write_status_now,
         )
+        if may_be_own_etcd(self._controller.deps, self.ref):
+            self.runaways = RunawayTask(
+                self._controller, self, self.protection, on_condition_changed=self._write_status_now
+            )
         task_class = ConnectionTask if self.ref.resource == ETCD_CONNECTIONS else ClusterTask
         self.measuring = task_class(
             self._controller,
@@ -96,6 +111,7 @@ class ManagedEtcd(StoredObject):
             leader.measuring,
             self.protection,
             self.floods,
+            self.runaways,
         )
         if leader.new_frame_task is not None:
             self.frames = leader.new_frame_task(self._controller, self)
@@ -103,6 +119,7 @@ class ManagedEtcd(StoredObject):
     def drop_leader_tasks(self) -> None:
         """Forget the leader's tasks, and all that they know."""
         self.floods = None
+        self.runaways = None
         self.measuring = None
         self.frames = None
 

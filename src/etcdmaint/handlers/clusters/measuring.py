@@ -34,6 +34,7 @@ from etcdmaint.handlers.monitor.etcd_monitor import EtcdMonitor
 from etcdmaint.handlers.monitor.surveyor import HEALTH_READ_TIMEOUT_SECONDS
 from etcdmaint.handlers.protection.floods import FloodTask
 from etcdmaint.handlers.protection.protectors import ProtectionTask
+from etcdmaint.handlers.protection.runaways import RunawayTask
 from etcdmaint.handlers.runtime.controller import AnyController, StoredObject
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
 from etcdmaint.health.measurement import Measurement
@@ -83,6 +84,7 @@ class MeasuringTask(CompactingTask):
         shared: MeasuringDependencies,
         protection: ProtectionTask,
         floods: FloodTask,
+        runaways: RunawayTask | None,
     ) -> None:
         """Build the state, without connecting yet.
 
@@ -97,6 +99,7 @@ class MeasuringTask(CompactingTask):
         self._shared = shared
         self._protection = protection
         self._floods = floods
+        self._runaways = runaways
         self.absences = AbsenceLog(partial(self._deps.events.post, self.ref), status.absences)
         """Records which members did not answer and when, and posts Events about that."""
         self.absences.set_known_members(status.members)

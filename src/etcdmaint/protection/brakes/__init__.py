@@ -7,6 +7,7 @@ manager or a user.
   `resource_growth.py` and `live_estimate.py`.
 - When is it braked, and how narrowly? `decision.py` and `threshold.py`.
 - Which user floods? `creators.py` asks the API servers, and `brake_testing.py` tests a guess.
+- When are a client's updates braked? `runaway.py`. `rewrite_watch.py` measures that client.
 - What is an automatic brake called, and what is recorded of it? `braking.py`.
 - What writes the EtcdBrakes? `objects.py`.
 - How much room does a rescue with a brake need? `late_brake.py`.

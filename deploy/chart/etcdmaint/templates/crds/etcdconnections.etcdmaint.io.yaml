@@ -792,7 +792,8 @@ spec:
                             format: int64
                 brakes:
                   description: >-
-                    The automatic brakes that the operator remembers, until their flood episode ends.
+                    The automatic brakes that the operator remembers, until their flood episode or their lift
+                    ends.
                   type: array
                   x-kubernetes-list-type: atomic
                   items:
@@ -817,11 +818,20 @@ spec:
                         enum: [Create, Update]
                       state:
                         description: >-
-                          Lifted means that a person has deleted it, and the operator does not brake this
-                          resource again in this flood episode. Withdrawn means that the flood went on, or
-                          etcd filled, under this user's brake.
+                          Lifted means that a person has deleted it. The operator then does not brake this
+                          resource again in this flood episode, or this manager's updates for an hour. Withdrawn
+                          means that the flood went on, or etcd filled, under this user's brake.
                         type: string
                         enum: [InForce, Lifted, Withdrawn]
+                      renewed:
+                        description: >-
+                          Whether the operator renews this brake on updates until a person lifts it.
+                        type: boolean
+                      liftedAt:
+                        description: >-
+                          When the operator noticed that a person has lifted this brake on updates.
+                        type: string
+                        format: date-time
                 flood:
                   description: >-
                     The source of the new objects that fill etcd. Absent unless the operator sees a flood.

@@ -1,0 +1,200 @@
+"""Brakes a client whose updates would make the operator's own cluster read-only, and keeps that brake up.
+
+Quota protection lends this task its connection, and says how near the quota is. The task is separate from that
+one and from the one for floods, because a brake has five seconds, and cannot wait for a compaction or a count
+of keys. Nor may a compaction wait for it. Each `reconcile`:
+
+1. reads the brakes on updates if that is due, renews or deletes them, and notes those that a person has lifted;
+2. measures the writer if a brake is near;
+3. sets the brake if it is due, or else keeps for the status why none can be set.
+
+Far from the quota, and without a brake, it sends no request.
+"""
+
+import asyncio
+import logging
+import math
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.brake import BrakeOperation
+from etcdmaint.api.custom_resources.protection import BrakeState
+from etcdmaint.errors import EtcdError, EtcdmaintError
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.protection.brake_upkeep import BRAKE_READ_INTERVAL_SECONDS
+from etcdmaint.handlers.protection.brakes import AutomaticBrakes
+from etcdmaint.handlers.protection.protectors import ProtectionTask
+from etcdmaint.handlers.runtime.controller import AnyController, StoredObject
+from etcdmaint.handlers.runtime.etcd_task import EtcdTask
+from etcdmaint.keyspace import Keyspace
+from etcdmaint.observability.protection import show_brakes
+from etcdmaint.protection.brakes.flood_watch import FLOOD_REASON
+from etcdmaint.protection.brakes.rewrite_watch import RewriteWatch
+from etcdmaint.protection.brakes.runaway import BrakeChoice, QuotaPressure, why_brake_is_due
+
+log = logging.getLogger(__name__)
+
+# Protection may see a runaway only 15 s before etcd is full, so this task looks at its samples often.
+_IDLE_SECONDS: Final = 1.0
+_BUSY_SECONDS: Final = 0.25
+# A braked writer goes on until the API servers know the brake, and to the end of that second.
+_SETTLE_SECONDS: Final = 2.0
+_HOLD_CHECK_SECONDS: Final = 5.0
+
+
+class RunawayTask(EtcdTask):
+    """Watches one EtcdConnection while it is protected. `on_condition_changed` has the status written."""
+
+    role = "runaways"
+    needs_lease = True
+
+    def __init__(
+        self,
+        controller: AnyController,
+        stored: StoredObject,
+        protection: ProtectionTask,
+        *,
+        on_condition_changed: Callable[[], None],
+    ) -> None:
+        super().__init__(controller, stored)
+        self._protection = protection
+        self._on_condition_changed = on_condition_changed
+        self._brakes = AutomaticBrakes(self._deps, self.ref, BrakeOperation.UPDATE)
+        self._brakes_read_at = -math.inf
+        self._watch: RewriteWatch | None = None
+        self._obstacle = ""
+        """Why the client that fills etcd gets no brake, or ""."""
+        self._reported = ""
+
+    async def reconcile(self) -> float | None:
+        """Take the three steps, and return the seconds until the next call."""
+        protection = self._protection
+        cluster, target = protection.etcd.client, protection.etcd.target
+        pressure = protection.quota_pressure
+        # Under NOSPACE, there is no pressure: no brake can be created.
+        if not (cluster and target and pressure):
+            self._watch = None
+            return BRAKE_READ_INTERVAL_SECONDS if protection.is_protection_off else _IDLE_SECONDS
+        keyspace = Keyspace(target.kubernetes_prefix.encode())
+        try:
+            await self._keep_up_if_due(cluster, keyspace, pressure)
+            return await self._brake_if_due(cluster, keyspace, pressure)
+        except EtcdmaintError as error:
+            if not pressure.needs_writer:
+                raise
+            # The loop would wait ever longer after each failure, and etcd does not.
+            if self._watch:
+                self._obstacle = f"a request has failed: {error}"
+            return _IDLE_SECONDS
+        finally:
+            self._report()
+
+    async def _keep_up_if_due(
+        self, cluster: ClusterClient, keyspace: Keyspace, pressure: QuotaPressure
+    ) -> None:
+        """Read the brakes, and update them and their records."""
+        brakes = self._brakes
+        now = self._deps.clock.monotonic()
+        has_records = brakes.has_records(self.obj)
+        # A new leader reads once: the last one may have set a brake, and not recorded it.
+        is_first = self._brakes_read_at == -math.inf
+        is_needed = is_first or has_records or brakes.in_force or pressure.is_filling
+        pause = BRAKE_READ_INTERVAL_SECONDS
+        if self._watch and brakes.in_force:
+            pause = _SETTLE_SECONDS  # A person may have lifted the brake.
+        elif self._watch and not (has_records or self._obstacle):
+            return  # There is nothing to keep up, and a brake may be due at any moment.
+        if not is_needed or now < self._brakes_read_at + pause:
+            return
+        member = cluster.client(self._protection.protector.sampler.latest.fullest_id)
+        await brakes.read(member, keyspace, recorded=has_records)
+        self._brakes_read_at = now
+        if not (brakes.records or brakes.brakes) or not await self._is_wanted(same_spec=False):
+            return
+        self._deps.leadership.assert_held()
+        for brake in await brakes.prune_and_find_renewable():
+            await brakes.renew(brake.scope)
+
+    async def _brake_if_due(
+        self, cluster: ClusterClient, keyspace: Keyspace, pressure: QuotaPressure
+    ) -> float:
+        """Measure the writer, and brake it if that is due. Return the seconds until the next call."""
+        brakes = self._brakes
+        policy = brakes.policy
+        if not (policy and policy.brakes_runaway_writers and pressure.needs_writer):
+            self._watch = None
+            if not pressure.is_filling:
+                self._obstacle = ""
+            return _IDLE_SECONDS
+        watch = self._watch = self._watch or RewriteWatch(self._deps.clock, keyspace)
+        choice = BrakeChoice(policy, brakes.in_force, brakes.scopes_in_state(BrakeState.LIFTED))
+        writer = watch.writer(lambda each: not choice.obstacle(each))
+        obstacle = choice.obstacle(writer)
+        why = why_brake_is_due(pressure, watch.bytes_per_second)
+        if writer and why and not obstacle and await self._is_wanted(same_spec=False):
+            self._deps.leadership.assert_held()
+            must_renew = partial(self._must_renew, cluster, pressure)
+            await brakes.set_brake(choice.scope_for(writer), why=why, must_renew=must_renew)
+            self._watch = None
+            self._obstacle = ""
+            return _SETTLE_SECONDS
+        # Say so before the brake is due, because a full etcd stores no status.
+        is_written_fast = pressure.seconds_left(watch.bytes_per_second) < pressure.regular_interval
+        if watch.has_verdict:
+            self._obstacle = obstacle if is_written_fast else ""
+        await watch.read(cluster.client(self._protection.protector.sampler.latest.fullest_id))
+        return _BUSY_SECONDS
+
+    async def _must_renew(self, cluster: ClusterClient, pressure: QuotaPressure) -> bool:
+        """Whether the brake that has just been set must last until a person lifts it.
+
+        When a brake ends, the writer fills another quota. Each such dose stays in the raft log, where an
+        unprotected etcd would have refused all but the first. So a brake ends only if the hosts are known
+        to have room for the next dose. Protection may not be on hold yet: it asks only before it compacts.
+        """
+        if pressure.is_on_hold:
+            return True
+        try:
+            async with asyncio.timeout(_HOLD_CHECK_SECONDS):
+                return not await self._protection.protector.has_room_for_another_fill(cluster)
+        except EtcdError, TimeoutError:
+            return True
+
+    # Reporting
+
+    def _sentences(self) -> list[str]:
+        renewed = [each.scope for each in self._brakes.records if each.renewed]
+        sentences = [
+            f"An EtcdBrake denies {scope}{', until a person lifts it' if scope in renewed else ''}."
+            for scope in dict.fromkeys(each.scope for each in self._brakes.in_force)
+        ]
+        if self._obstacle:
+            sentences.append(f"The operator sets no brake on updates, because {self._obstacle}.")
+        return sentences
+
+    def _report(self) -> None:
+        """Have the status written if there is news. Log an obstacle too, since etcd may be full before that."""
+        news = " ".join(self._sentences())
+        if news != self._reported:
+            self._reported = news
+            self._on_condition_changed()
+            if self._obstacle:
+                log.warning(news, extra={"object": str(self.ref)})
+
+    def added_to(self, protected: Condition | None) -> Condition | None:
+        """Return the condition Protected with the brakes on updates, and with why there is none."""
+        is_braked = bool(self._brakes.in_force)
+        # A flood of new objects explains itself.
+        if protected is None or (protected.reason == FLOOD_REASON and not is_braked):
+            return protected
+        reason = "Braked" if protected.status and is_braked else protected.reason
+        return replace(
+            protected, reason=reason, message=" ".join((*self._sentences(), protected.message))
+        )
+
+    def show_metrics(self) -> None:
+        """Set the gauge of each brake on updates that is in force."""
+        show_brakes(self._brakes.in_force, *self.ref.key)

@@ -1,0 +1,153 @@
+"""Decides when the operator stops a client that rewrites objects without end, and whose updates. Does no I/O.
+
+Such a *runaway* adds only history, which early compaction drops. Where that cannot keep up, or the hosts have
+no room for the raft log, etcd fills and refuses everybody. A brake on the runaway's updates refuses it alone.
+"""
+
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+from typing import Final
+
+from etcdmaint.api.custom_resources.brake import (
+    SPARED_MANAGERS,
+    Brake,
+    BrakeOperation,
+    BrakeScope,
+    operator_may_brake_updates,
+)
+from etcdmaint.health.room.filling import seconds_until_full
+from etcdmaint.health.room.quota import HEADROOM_LIMIT, NEARLY_FULL_SHARE
+from etcdmaint.protection.brakes.objects import BrakePolicy
+from etcdmaint.storage.writes.stamps import MeasuredWriter
+
+# A brake needs a sample, a request, and the rest of the second in which the writer has last stamped its object.
+_LAST_SECONDS: Final = 5.0
+# Measuring the writer takes two or three seconds, and longer on a busy machine.
+_MEASURE_AHEAD_SECONDS: Final = 15.0
+# A revision can take twice its bytes in the file, since pages are split when they are full.
+_MAX_FILE_BYTES_PER_BYTE: Final = 2
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class QuotaPressure:
+    """How fast the fullest member fills while it accepts writes, and how well protection copes."""
+
+    quota: int
+    used_bytes: int
+    sample_age: float = 0.0
+    """The seconds since etcd has reported `used_bytes`."""
+    bytes_per_second: float
+    """The growth of `used_bytes`. It is a mean, and stays high for many seconds after a burst."""
+    compaction_seconds: float
+    """The time from the decision to compact until the freed pages can be used."""
+    regular_interval: float
+    """The seconds that the next regular compaction may be away."""
+    min_history: float
+    is_on_hold: bool = False
+    """Whether history is not compacted early, because a host has no room for more log, or an unknown size."""
+    keeps_least_history: bool = False
+    """Whether the latest early compaction has kept only `minHistoryWhenCritical`."""
+    was_just_full: bool = False
+
+    def seconds_left(self, bytes_per_second: float) -> float:
+        """Return the seconds until etcd is full at this rate, if nothing is compacted."""
+        free_bytes = self.quota - self.used_bytes
+        return seconds_until_full(free_bytes, history_rate=bytes_per_second) - self.sample_age
+
+    @property
+    def is_filling(self) -> bool:
+        """Whether a brake may be needed before the next regular compaction."""
+        seconds_left = self.seconds_left(self.bytes_per_second)
+        return self.was_just_full or seconds_left < self.regular_interval
+
+    @property
+    def needs_writer(self) -> bool:
+        """Whether a brake is due or will be within seconds, so that the writer has to be measured."""
+        is_close = self.seconds_left(self.bytes_per_second) < _MEASURE_AHEAD_SECONDS
+        return is_close or self.was_just_full or bool(why_brake_is_due(self, self.bytes_per_second))
+
+
+def why_brake_is_due(pressure: QuotaPressure, written_bytes_per_second: float) -> str:
+    """Return a sentence on why etcd would fill without a brake, or "" if none is due.
+
+    A brake is an outage of one controller, perhaps in the middle of a rollout that would end by itself. That
+    is better than a read-only cluster, but worse than anything that protection does. So it comes as late as it
+    can, and only in these cases:
+
+    - etcd is full within five seconds. No compaction helps any more, whatever protection has kept so far.
+    - Early compaction keeps only `minHistoryWhenCritical`. It has nothing left to give, and such a writer can
+      be absorbed for minutes, and then fill etcd a second after a compaction.
+    - Protection is on hold, and etcd is about to pass 90 % of its quota. Until then, the regular compaction may
+      come in time. The rest is for the other clients, and for the pages that this compaction copies.
+    - etcd has just been rescued, and would be full again before any history is as old as `minHistory`. Such a
+      writer may be too fast for the first case, since an idle etcd is sampled only every 15 seconds.
+
+    While protection keeps `minHistory`, none of them applies.
+
+    `written_bytes_per_second` is what the revisions of the last seconds have had. It limits the mean growth.
+    Otherwise, once a burst has ended or is braked, the largest of the ordinary writers would be blamed for it.
+    """
+    # The mean has decayed during a rescue, and the next sample may be far away.
+    if pressure.was_just_full and (
+        pressure.seconds_left(written_bytes_per_second) < pressure.min_history
+    ):
+        return "etcd has just been full, and was filling again."
+    rate = min(pressure.bytes_per_second, _MAX_FILE_BYTES_PER_BYTE * written_bytes_per_second)
+    seconds_left = pressure.seconds_left(rate)
+    coming_bytes = (pressure.sample_age + pressure.compaction_seconds) * rate
+    share = (pressure.used_bytes + coming_bytes) / pressure.quota
+    if share <= NEARLY_FULL_SHARE:
+        return ""
+    if pressure.is_on_hold and share > HEADROOM_LIMIT and seconds_left < pressure.regular_interval:
+        return "etcd was nearly full, and protection was on hold."
+    if seconds_left < _LAST_SECONDS:
+        return "etcd would have been full within five seconds."
+    if pressure.keeps_least_history and seconds_left < pressure.min_history:
+        return "etcd was nearly full, although early compaction kept only minHistoryWhenCritical."
+    return ""
+
+
+@dataclass(frozen=True, slots=True)
+class BrakeChoice:
+    """Says which brake stops a writer, given the installed `policy` and the brakes on updates so far."""
+
+    policy: BrakePolicy
+    in_force: Collection[Brake] = ()
+    lifted: Collection[BrakeScope] = ()
+
+    def scope_for(self, writer: MeasuredWriter) -> BrakeScope:
+        """Return the narrowest scope. A writer that has moved on from a braked namespace is braked in all."""
+        scope = BrakeScope(
+            writer.resource, writer.namespace, "", writer.manager, BrakeOperation.UPDATE
+        )
+        everywhere = replace(scope, namespace="")
+        has_moved = any(
+            each.automatic and _is_same_writer(each.scope, scope) and each.scope != scope
+            for each in self.in_force
+        )
+        may_widen = operator_may_brake_updates(everywhere) and not self.policy.exempts(scope)
+        return everywhere if has_moved and may_widen else scope
+
+    def obstacle(self, writer: MeasuredWriter | None) -> str:
+        """Return why this writer gets no brake, in words that follow "because"; "" if it may have one."""
+        if writer is None:
+            return "no field manager is seen to make most of the updates"
+        scope = self.scope_for(writer)
+        if any(_is_same_writer(each, scope) for each in self.lifted):
+            return f"a person has lifted the brake on {scope} in the last hour"
+        if any(each.scope == scope for each in self.in_force):
+            return f"the brake on {scope} is set already, and does not stop them"
+        if self.policy.exempts(scope):
+            return f"the admission policy exempts {scope}"
+        if SPARED_MANAGERS.fullmatch(scope.manager):
+            return f"it never brakes {scope.manager}, which updates the {scope.resource}"
+        if not operator_may_brake_updates(scope):
+            return (
+                f"many clients are called {scope.manager}, "
+                f"and the one that updates the {scope.resource} keeps to no namespace"
+            )
+        return ""
+
+
+def _is_same_writer(one: BrakeScope, other: BrakeScope) -> bool:
+    return (one.resource, one.manager) == (other.resource, other.manager)

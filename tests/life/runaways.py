@@ -1,0 +1,177 @@
+"""Plays a client that rewrites objects against the real operator, on the modelled hosts of holds.py.
+
+The API server has the chart's policy with brake.runawayWriters. It stamps each update, and denies it by the
+EtcdBrakes that are stored. A bystander and a Lease are written throughout.
+"""
+
+import asyncio
+import json
+from collections import Counter
+from dataclasses import dataclass, replace
+from urllib.parse import urlsplit
+
+from etcdmaint.api.custom_resources.brake import BRAKE_POLICY_NAME, Brake
+from etcdmaint.chart.connect.objects import NAME, NAMESPACE
+from tests.cluster.objects import path_of
+from tests.life import holds
+from tests.life.virtual.api import Failure
+from tests.life.virtual.etcd import QUOTA
+from tests.life.virtual.store import in_file
+from tests.life.virtual.wal import PURGE_SECONDS
+
+BRAKES = "/apis/etcdmaint.io/v1alpha1/etcdbrakes"
+BRAKE_SECONDS = 600
+_ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+_TICK = 0.25
+_ROOMY = holds.Shape(
+    seed=1,
+    volume=100,
+    size=1_000_000,
+    version="3.7",
+    count=10_000,
+    age=500.1,
+    uptime=1,
+    live=0.05,
+    seconds_a_quota=0,
+    total=0,
+    rescue=True,
+    is_own_etcd=True,
+    replicas=1,
+    restarts=(),
+)
+
+
+@dataclass(frozen=True)
+class Writer:
+    """Rewrites one object in each of the `namespaces`. With a `stamped_at`, its writes leave that stamp."""
+
+    seconds_a_quota: float
+    manager: str = "price-sync"
+    resource: str = "example.com/prices"
+    namespaces: tuple = ("shop",)
+    size: int = 1_000_000
+    stamped_at: str = ""
+
+
+_BYSTANDER = Writer(QUOTA / 40_000, "shop", "example.com/settings", size=8000)
+
+
+class Stage(holds.Stage):
+    """`denied` counts the writes that a brake has denied, and `no_space` those that etcd has, by manager."""
+
+    def __init__(self, story, runaway_writers, **hosts):
+        super().__init__(replace(_ROOMY, **hosts), with_product=True, claims_room=False)
+        self._story, self._runaway_writers = story, runaway_writers
+        self.denied, self.no_space, self.events = Counter(), Counter(), []
+
+    async def live(self):
+        await self.start()
+        self._chores += [asyncio.create_task(self._tick())]
+        self.start_writer(_BYSTANDER)
+        await self.sleep(60 + self._ids.random() * 15)
+        await self._story(self)
+
+    def _create(self, path, version, kind, spec, **metadata):
+        if kind == "EtcdConnection":
+            self._install_policy()
+        super()._create(path, version, kind, spec, **metadata)
+
+    def _install_policy(self):
+        annotations = {
+            "etcdmaint.io/automatic-seconds": str(BRAKE_SECONDS),
+            "etcdmaint.io/runaway-writers": str(self._runaway_writers).lower(),
+        }
+        rule = {"apiGroups": ["*"], "resources": ["*"], "operations": ["CREATE", "UPDATE"]}
+        body = {
+            "metadata": {"name": BRAKE_POLICY_NAME, "annotations": annotations},
+            "spec": {"matchConstraints": {"resourceRules": [rule]}, "validationActions": ["Deny"]},
+        }
+        for plural in "validatingadmissionpolicies", "validatingadmissionpolicybindings":
+            self.api.serve("POST", f"{_ADMISSION}/{plural}", body)
+        serve = self.api.serve
+
+        def admit(method, path, body=None, query=None):
+            if method == "POST" and urlsplit(path).path == BRAKES and query and "dryRun" in query:
+                raise Failure(403, f"Policy '{BRAKE_POLICY_NAME}': {body['metadata']['name']}")
+            if method == "POST" and path.endswith("/events"):
+                self.events.append((body["reason"], body["message"]))
+            return serve(method, path, body, query)
+
+        self.api.serve = admit
+
+    def _stamped(self, manager, size, time=""):
+        entry = {"manager": manager, "time": time or f"{self.api.now():%Y-%m-%dT%H:%M:%SZ}"}
+        head = {"apiVersion": "v1", "kind": "Object", "metadata": {"managedFields": [entry]}}
+        return json.dumps(head, separators=(",", ":")).encode().ljust(size)
+
+    async def _tick(self):
+        while True:
+            for second in range(PURGE_SECONDS):
+                await self.sleep(1)
+                self._measure(purges=second == 0)
+                if second % 2 and not self.etcd.alarms:
+                    lease = self._stamped("kube-scheduler", 500), 0
+                    self.etcd.change([(b"/registry/leases/kube-system/kube-scheduler", lease)])
+
+    def start_writer(self, writer):
+        self._chores.append(task := asyncio.create_task(self._write(writer)))
+        return task
+
+    async def _write(self, writer):
+        due, turn = 0.0, 0
+        while True:
+            await self.sleep(_TICK)
+            times, due = divmod(
+                due + _TICK * QUOTA / writer.seconds_a_quota / in_file(writer.size), 1
+            )
+            namespace = writer.namespaces[(turn := turn + 1) % len(writer.namespaces)]
+            if not times:
+                continue
+            if not writer.stamped_at and self._denies(writer.manager, namespace):
+                self.denied[writer.manager] += 1
+                continue
+            key = f"/registry/{writer.resource}/{namespace}/hot".encode()
+            value = self._stamped(writer.manager, writer.size, writer.stamped_at)
+            self.no_space[writer.manager] += self._put(key, value, int(times)) is False
+
+    def _denies(self, manager, namespace):
+        return any(
+            (brake.scope.manager, brake.scope.is_update) == (manager, True)
+            and brake.scope.namespace in ("", namespace)
+            and self.api.now() < brake.until
+            for brake in self.brakes
+        )
+
+    @property
+    def brakes(self):
+        return [Brake.from_object(each) for each in self.api.serve("GET", BRAKES)["items"]]
+
+    @property
+    def status(self):
+        return self.api.serve("GET", path_of("etcdconnections", NAMESPACE, NAME))["status"]
+
+    @property
+    def protected(self):
+        return next(each for each in self.status["conditions"] if each["type"] == "Protected")
+
+    def messages(self, reason):
+        return [message for each, message in self.events if each == reason]
+
+    def lift(self):
+        for brake in self.brakes:
+            self.api.serve("DELETE", f"{BRAKES}/{brake.name}", {})
+
+    async def restart_operator(self, seconds):
+        self._kill_replicas()
+        await self.sleep(seconds)
+        await self._start_replicas()
+
+
+def play(story, *, runaway_writers=True, **hosts):
+    """Play a story, which gets the stage once the operator protects etcd. `hosts` are fields of a `Shape`."""
+    stage = Stage(story, runaway_writers, **hosts)
+    try:
+        holds.play_on(stage)
+    except BaseException:
+        print(*stage.log, sep="\n")
+        raise

@@ -1,0 +1,135 @@
+"""When a brake on updates is due, whose updates it denies, and how long it and its lift last."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from etcdmaint.api.custom_resources.brake import BrakeOperation, BrakeScope
+from etcdmaint.api.custom_resources.protection import BrakeRecord, BrakeState
+from etcdmaint.protection.brakes.braking import automatic_brake, review_update_brakes
+from etcdmaint.protection.brakes.objects import BrakePolicy
+from etcdmaint.protection.brakes.runaway import BrakeChoice, QuotaPressure, why_brake_is_due
+from etcdmaint.storage.writes.stamps import MeasuredWriter
+from tests.unit.clock import START
+
+POLICY = BrakePolicy(frozenset({"etcdmaint"}), covers_updates=True, brakes_runaway_writers=True)
+WRITER = MeasuredWriter("configmaps", "shop", "price-sync")
+SCOPE = BrakeScope("configmaps", "shop", "", "price-sync", BrakeOperation.UPDATE)
+BRAKE = automatic_brake(SCOPE, START, 600)
+HOLD, LEAST, RESCUED = {"is_on_hold": True}, {"keeps_least_history": True}, {"was_just_full": True}
+
+
+def pressure(used, rate, **fields):
+    """Bytes are thousandths of the quota."""
+    usual = {"compaction_seconds": 3, "regular_interval": 300, "min_history": 75}
+    return QuotaPressure(quota=1000, used_bytes=used, bytes_per_second=rate, **usual, **fields)
+
+
+@pytest.mark.parametrize(
+    ("used", "rate", "fields", "why"),
+    [
+        (850, 25, {}, ""),
+        (880, 25, {}, "within five seconds"),
+        (850, 25, {"sample_age": 2}, "within five seconds"),
+        (950, 5, {}, ""),
+        (800, 10, LEAST, "only minHistoryWhenCritical"),
+        (700, 10, LEAST, ""),
+        (900, 1, LEAST, ""),
+        (890, 1, HOLD, ""),
+        (900, 1, HOLD, "on hold"),
+        (950, 0.1, HOLD, ""),
+        (100, 20, RESCUED, "just been full"),
+        (100, 10, RESCUED, ""),
+    ],
+)
+def test_a_brake_is_due_only_where_etcd_would_fill(used, rate, fields, why):
+    sentence = why_brake_is_due(pressure(used, rate, **fields), rate)
+    assert why in sentence if why else sentence == ""
+
+
+@pytest.mark.parametrize("fields", [{}, HOLD, LEAST, RESCUED])
+def test_none_is_due_once_the_burst_has_ended(fields):
+    after_burst = pressure(950, 25, **fields)
+    assert why_brake_is_due(after_burst, 25)
+    assert why_brake_is_due(after_burst, 0.05) == ""
+
+
+def test_the_writer_is_measured_before_a_brake_is_due_and_not_all_the_time():
+    assert pressure(650, 25).needs_writer
+    assert not pressure(800, 10).needs_writer
+
+
+def test_after_a_rescue_the_measured_rate_counts_although_the_mean_has_decayed():
+    assert pressure(100, 0, **RESCUED).needs_writer
+    assert why_brake_is_due(pressure(100, 0, **RESCUED), 20)
+
+
+@pytest.mark.parametrize(
+    ("writer", "why"),
+    [
+        (None, "no field manager"),
+        (replace(WRITER, resource="pods"), "exempts updates of pods"),
+        (replace(WRITER, namespace="etcdmaint"), "exempts"),
+        (replace(WRITER, manager="kubectl-edit"), "never brakes kubectl-edit"),
+        (replace(WRITER, manager="manager", namespace=""), "many clients are called manager"),
+    ],
+)
+def test_a_writer_that_gets_no_brake_has_a_reason(writer, why):
+    assert why in BrakeChoice(POLICY).obstacle(writer)
+
+
+def test_a_lift_spares_the_writer_in_every_namespace_and_no_other_writer():
+    choice = BrakeChoice(POLICY, lifted=[SCOPE])
+    assert "a person has lifted" in choice.obstacle(replace(WRITER, namespace="blog"))
+    assert choice.obstacle(replace(WRITER, manager="tuner")) == ""
+
+
+def test_a_writer_that_moves_on_is_braked_everywhere_unless_its_name_is_common():
+    choice = BrakeChoice(POLICY, [BRAKE])
+    assert "is set already" in choice.obstacle(WRITER)
+    assert choice.scope_for(replace(WRITER, namespace="blog")) == replace(SCOPE, namespace="")
+    common = BrakeChoice(POLICY, [replace(BRAKE, scope=replace(SCOPE, manager="manager"))])
+    assert common.scope_for(MeasuredWriter("configmaps", "blog", "manager")).namespace == "blog"
+
+
+def review(records, brakes, seconds, *, may_renew=True):
+    now = START + timedelta(seconds=seconds)
+    return review_update_brakes(records, brakes, now, brake_seconds=600, may_renew=may_renew)
+
+
+def record(*, renewed):
+    return BrakeRecord.from_scope(SCOPE, BrakeState.IN_FORCE, renewed=renewed)
+
+
+@pytest.mark.parametrize(
+    ("renewed", "may_renew", "seconds", "fate"),
+    [
+        (True, True, 299, "stays"),
+        (True, True, 301, "renew"),
+        (True, True, 9000, "renew"),
+        (True, False, 301, "stays"),
+        (True, False, 600, "delete"),
+        (False, True, 599, "stays"),
+        (False, True, 600, "delete"),
+    ],
+)
+def test_only_a_brake_that_is_recorded_so_is_renewed(renewed, may_renew, seconds, fate):
+    result = review([record(renewed=renewed)], [BRAKE], seconds, may_renew=may_renew)
+    assert result.renew == (BRAKE,) * (fate == "renew")
+    assert result.delete == (BRAKE,) * (fate == "delete")
+    assert result.records == (record(renewed=renewed),) * (fate != "delete")
+
+
+def test_a_brake_without_a_record_is_renewed_unless_it_has_ended():
+    assert review([], [BRAKE], 301).renew == (BRAKE,)
+    ended = review([], [BRAKE], 600)
+    assert (ended.records, ended.delete) == ((), (BRAKE,))
+
+
+def test_a_lift_is_remembered_for_an_hour_by_its_stored_record():
+    (lifted,) = review([record(renewed=True)], [], 100).records
+    stored = BrakeRecord.model_validate(lifted.to_wire())
+    assert stored.state is BrakeState.LIFTED
+    assert review([stored], [], 3699).records == (stored,)
+    assert review([stored], [], 3700).records == ()
