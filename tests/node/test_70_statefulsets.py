@@ -7,6 +7,8 @@ from datetime import UTC, datetime
 
 import pytest
 
+from etcdmaint.defrag.duration.turn_limit import PastTurn
+from etcdmaint.defrag.member.stored_turns import TURNS_KEY, encode
 from tests.controlplane.processes import wait_until
 from tests.node import steps
 from tests.node.node import ROOT
@@ -142,6 +144,9 @@ def test_one_command_rescues_a_full_etcd_that_its_probe_restarts(sets, node):
 def test_the_printed_commands_rescue_it_where_the_probe_leaves_no_time(sets, node):
     etcd = sets["probe"]
     template = node.get("statefulset", WHERE, "probe")["spec"]["template"]
+    # Under NOSPACE, only a measured rate refuses a defragmentation.
+    turn = PastTurn(member_id=1, size=500_000_000, seconds=10.0, finished_at=datetime.now(UTC))
+    etcd.etcdctl("put", TURNS_KEY.decode(), encode([turn]).decode())
     node.run(*etcd.client("history"))
     # It stands for gigabytes of live data.
     said = etcd.etcdmaint("rescue", "--yes", "--max-turn=1ms", check=False)
