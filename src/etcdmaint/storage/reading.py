@@ -18,7 +18,11 @@ lazy from etcdmaint.etcd.types import KeyValue, MemberStatus
 lazy from etcdmaint.storage.account import LEASE_BYTES, LEASES, count_leases, parts_of_buckets
 lazy from etcdmaint.storage.groups import Group
 lazy from etcdmaint.storage.history import RevisionHistory, estimate_history, read_history
-lazy from etcdmaint.storage.scan import Scanner, ScanProgress, read_file
+lazy from etcdmaint.storage.scan import (
+    Scanner,
+    ScanProgress,
+    read_file,
+)
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.cluster import ClusterClient

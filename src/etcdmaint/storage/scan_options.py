@@ -5,7 +5,11 @@ from typing import TYPE_CHECKING
 
 lazy from etcdmaint.etcd.types import prefix_end
 lazy from etcdmaint.storage.object_reader import ObjectReader
-lazy from etcdmaint.storage.scan import ALL_KEYS, Span, merge_ranges
+lazy from etcdmaint.storage.scan import (
+    ALL_KEYS,
+    Span,
+    merge_ranges,
+)
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain

@@ -10,7 +10,10 @@ from contextlib import suppress
 
 import click
 
-from etcdmaint.api.custom_resources.compression import MigrationStatus, StorageCompressionStatus
+from etcdmaint.api.custom_resources.compression import (
+    MigrationStatus,
+    StorageCompressionStatus,
+)
 from etcdmaint.cli import console
 from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
@@ -19,7 +22,12 @@ from etcdmaint.quantities import format_list, format_size
 from etcdmaint.rollout.by_command.batching import measure_for_forecast, print_forecast
 from etcdmaint.rollout.by_command.control_plane import ControlPlane
 from etcdmaint.rollout.migration.room import fits_condition
-from etcdmaint.rollout.plan import EVENTS, ResourcePlan, group_and_plural, unchanged_min_sizes
+from etcdmaint.rollout.plan import (
+    EVENTS,
+    ResourcePlan,
+    group_and_plural,
+    unchanged_min_sizes,
+)
 from etcdmaint.rollout.rewrite.worklist import Worklist
 from etcdmaint.rollout.servers.fleet import ApiServerSet
 from etcdmaint.storage.room.quota_usage import quota_usage_of_all_members

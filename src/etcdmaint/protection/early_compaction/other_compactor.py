@@ -15,7 +15,10 @@ from etcdmaint.compaction.key_readers import may_store_kubernetes
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.protection.early_compaction.growth import DEFAULT_REGULAR_INTERVAL_SECONDS, Retention
+from etcdmaint.protection.early_compaction.growth import (
+    DEFAULT_REGULAR_INTERVAL_SECONDS,
+    Retention,
+)
 from etcdmaint.protection.early_compaction.timeline import Timeline, latest_of
 from etcdmaint.storage.kube_system import read_created_at
 

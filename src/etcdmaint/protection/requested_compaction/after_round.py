@@ -2,7 +2,10 @@
 
 import asyncio
 
-from etcdmaint.compaction.election import PHYSICAL_TIMEOUT_SECONDS, wait_for_compaction
+from etcdmaint.compaction.election import (
+    PHYSICAL_TIMEOUT_SECONDS,
+    wait_for_compaction,
+)
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.command_connection import Reporter

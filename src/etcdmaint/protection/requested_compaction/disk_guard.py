@@ -10,11 +10,15 @@ from contextlib import suppress
 from functools import partial
 
 from etcdmaint.compaction.steps.step_size import net_deleted_keys
-from etcdmaint.compaction.steps.stepped import read_voter_history
+from etcdmaint.compaction.steps.stepped import (
+    read_voter_history,
+)
 from etcdmaint.errors import NoDiskSpace, RevisionCompacted
 from etcdmaint.etcd.cluster import ClusterClient, ask_any_voter
 from etcdmaint.health.room.fit import ValueSizes
-from etcdmaint.protection.requested_compaction.meter import CompactionMeter
+from etcdmaint.protection.requested_compaction.meter import (
+    CompactionMeter,
+)
 from etcdmaint.protection.requested_compaction.refusal import CompactionRefused
 from etcdmaint.protection.rescue.disk_check import DiskCheck
 from etcdmaint.storage.read_rate import DEFAULT_BYTES_PER_SECOND

@@ -19,7 +19,9 @@ from functools import partial
 from typing import Final
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction.steps.stepped import needs_no_steps
+from etcdmaint.compaction.steps.stepped import (
+    needs_no_steps,
+)
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue

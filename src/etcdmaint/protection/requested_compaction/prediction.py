@@ -8,10 +8,14 @@ nothing.
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.election import ElectionState
 from etcdmaint.compaction.steps.decision import LimitedBy
-from etcdmaint.compaction.steps.stepped import SteppedCompaction
+from etcdmaint.compaction.steps.stepped import (
+    SteppedCompaction,
+)
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.protection.requested_compaction.disk_guard import DiskGuard
-from etcdmaint.protection.requested_compaction.meter import CompactionMeter
+from etcdmaint.protection.requested_compaction.meter import (
+    CompactionMeter,
+)
 from etcdmaint.protection.requested_compaction.refusal import rescue_command
 from etcdmaint.storage.sampling.live_sample import LiveSample
 lazy from etcdmaint.etcd.command_connection import CommandConnection

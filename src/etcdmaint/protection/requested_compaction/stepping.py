@@ -14,14 +14,21 @@ from contextlib import suppress
 from typing import Final
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction.steps.stepped import NoStepFits, SteppedCompaction, read_voter_history
+from etcdmaint.compaction.steps.stepped import (
+    NoStepFits,
+    SteppedCompaction,
+    read_voter_history,
+)
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.health.consistency import require_same_data
 from etcdmaint.health.room.fit import QuotaUsage
 from etcdmaint.protection.requested_compaction.disk_guard import DiskGuard
-from etcdmaint.protection.requested_compaction.meter import POLL_SECONDS, CompactionMeter
+from etcdmaint.protection.requested_compaction.meter import (
+    POLL_SECONDS,
+    CompactionMeter,
+)
 from etcdmaint.protection.requested_compaction.refusal import (
     NO_ROOM,
     CompactionRefused,

@@ -11,7 +11,9 @@ import math
 from contextlib import suppress
 from typing import Final
 
-from etcdmaint.compaction.steps.stepped import needs_no_steps
+from etcdmaint.compaction.steps.stepped import (
+    needs_no_steps,
+)
 from etcdmaint.defrag.locking.lock import ClusterLockObserver
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.health.room.fit import QuotaUsage, ValueSizes, copied_by_compaction

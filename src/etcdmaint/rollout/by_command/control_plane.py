@@ -11,7 +11,9 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from etcdmaint.api.custom_resources.compression import StorageCompressionSpec
+from etcdmaint.api.custom_resources.compression import (
+    StorageCompressionSpec,
+)
 from etcdmaint.api.schema import parse
 from etcdmaint.defrag.locking.scanning import reading_cluster
 from etcdmaint.errors import ClusterNotHealthy, CommandFailed
@@ -19,7 +21,11 @@ from etcdmaint.etcd.command_connection import Reporter
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.kube.api_servers.own_etcd import check_etcd
 from etcdmaint.rollout.by_command.compression_object import CompressionObject
-from etcdmaint.rollout.plan import EVENTS, MigrationPlan, ResourcePlan
+from etcdmaint.rollout.plan import (
+    EVENTS,
+    MigrationPlan,
+    ResourcePlan,
+)
 from etcdmaint.rollout.published_policy import (
     PolicyFile,
     can_compress,

@@ -21,7 +21,9 @@ lazy from etcdmaint.rollout.by_command.gateways.gateway_object import (
     GatewayObject,
     convergence_condition,
 )
-lazy from etcdmaint.rollout.by_command.rewriting import gateway_policy
+lazy from etcdmaint.rollout.by_command.rewriting import (
+    gateway_policy,
+)
 lazy from etcdmaint.storage.frames.gateway_keys import read_keys, stop_compressing
 
 

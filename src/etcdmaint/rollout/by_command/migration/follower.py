@@ -16,7 +16,9 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
-from etcdmaint.api.custom_resources.compression import MigrationStatus
+from etcdmaint.api.custom_resources.compression import (
+    MigrationStatus,
+)
 from etcdmaint.errors import CommandFailed
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_list

@@ -24,7 +24,11 @@ from etcdmaint.objects import decoding
 from etcdmaint.objects.definition import CrdVersions
 from etcdmaint.objects.paths import Document
 from etcdmaint.rollout.by_command.control_plane import ControlPlane
-from etcdmaint.rollout.migration.by_api import is_webhook_failure, read_crd, retry_while_unavailable
+from etcdmaint.rollout.migration.by_api import (
+    is_webhook_failure,
+    read_crd,
+    retry_while_unavailable,
+)
 from etcdmaint.rollout.migration.checked_write import ChangedByWrite, CheckedWrite, WouldChange
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.reading import ClusterScan

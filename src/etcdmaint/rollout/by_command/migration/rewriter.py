@@ -14,7 +14,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from etcdmaint.api.custom_resources.compression import MigrationStatus
+from etcdmaint.api.custom_resources.compression import (
+    MigrationStatus,
+)
 from etcdmaint.api.names import Resource
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.steps.stepped import read_voter_history
