@@ -228,7 +228,7 @@ STEPS = {
     "part_steps._READ_SNAPSHOT": [
         Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them")
     ],
-    "caveats.with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
+    "caveats.with_caveats": [WARNING, backup("cannot begin now"), "It says where a flag is set."],
     "facts.DiagnosisFacts": ["Its callers are listed."],
     "stop_under_nospace.stop_before_rescue": ["It is the next step, before the rescue."] * 3,
     "stop_under_nospace.stop_while_full": [CLIENT, CLIENT],

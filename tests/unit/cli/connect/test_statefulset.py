@@ -17,6 +17,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.chart.connect.statefulset import size_notes
+from etcdmaint.cli.diagnosis.advised_flags import with_advised_flags
 from etcdmaint.cli.pod_advice import remember_statefulset_flags
 from etcdmaint.cli.protection.probe_advice import ProbeAdvice
 from etcdmaint.cli.source.allowed import ANY_RUNNING_ETCD
@@ -24,14 +25,17 @@ from etcdmaint.cli.source.with_connection import with_connection
 from etcdmaint.cli.source_flag_advice import remember_source_flags
 from etcdmaint.defrag.duration.turn_limit import PastTurn
 from etcdmaint.defrag.record import MemberRow
+from etcdmaint.diagnosis.facts import DiagnosisFacts
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.host import Host, HostCapacity
 from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.transport.access import Login
 from etcdmaint.etcd.transport.channel import MemberConnection
 from etcdmaint.etcd.types import Member
+from etcdmaint.keyspace import Keyspace
 from etcdmaint.kube.pods.credentials import name_to_verify
 from etcdmaint.kube.pods.state import pod_state, uptime_seconds_under_nospace
+from etcdmaint.storage.scan_options import ScanOptions
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.clock import START
 from tests.unit.kube.hosting import BACKING_OFF, FLAG, RUNNING, Hosting, from_secret, variables
@@ -512,6 +516,41 @@ def test_a_volume_that_fills_first_or_goes_with_its_pod_is_warned_of(
     reached()
     said = capsys.readouterr().err
     assert warning in said if warning else "warning" not in said
+
+
+def facts_of_pods():
+    return with_advised_flags(DiagnosisFacts(members=()), reached(), ScanOptions(Keyspace()))
+
+
+@pytest.mark.parametrize(
+    ("flag", "volume", "risk"),
+    [
+        ("--name=a", {"emptyDir": {}}, ""),
+        ("--data-dir=/other", {"emptyDir": {}}, "starts empty"),
+        ("--wal-dir=/other", {"emptyDir": {}}, "starts empty"),
+        ("--data-dir=/other", {"hostPath": {"path": "/a"}}, "may start empty"),
+        ("--data-dir=/on/no/volume", {"emptyDir": {}}, "may start empty"),
+    ],
+)
+def test_a_diagnosis_knows_whether_a_new_pod_has_the_files(hosting, flag, volume, risk):
+    hosting.statefulset(flag, mounts={"/other": volume})
+    assert facts_of_pods().new_pod_risk.rpartition("a new Pod ")[2] == risk
+
+
+@pytest.mark.parametrize(
+    ("between", "reaches"),
+    [(" \\\n", True), ("\n", False), (" \\ \n", False), (" # why\n", False)],
+)
+def test_flags_after_a_missing_backslash_are_stated_but_not_etcds(hosting, between, reaches):
+    script = (
+        f"# --quota-backend-bytes=1\nexec etcd --name a{between}"
+        "  --snapshot-count 50 \\\n  --quota-backend-bytes ${QUOTA}\n"
+    )
+    hosting.statefulset(command=["/bin/sh", "-c", script], env=variables(QUOTA="4096"))
+    settings = reached().pods.statefulset.pods[0].settings
+    assert settings["name"] == "a"
+    assert ("snapshot-count" in settings) is reaches
+    assert facts_of_pods().quotas_in_pods == {4096}
 
 
 @pytest.mark.parametrize("other", ["", "/livez", "OOMKilled", "cut off"])
