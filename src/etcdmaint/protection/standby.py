@@ -15,7 +15,12 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.defrag.duration.turn_limit import predict, recent_turns
 from etcdmaint.defrag.locking.ticket_lock import TicketLock
-from etcdmaint.defrag.locking.tickets import Tickets, has_room_for_tickets, refill
+from etcdmaint.defrag.locking.tickets import (
+    Tickets,
+    has_room_for_tickets,
+    refill,
+    replace_spent_tickets,
+)
 from etcdmaint.defrag.member.stored_turns import read_turns
 from etcdmaint.defrag.presence import MemberPresence
 from etcdmaint.defrag.root_role import require_root
@@ -23,9 +28,11 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.protection.reasons import NotProtected
 from etcdmaint.protection.rescue.abandoned_lock import AbandonedLockWatcher
 from etcdmaint.protection.rescue.backoff import LONGEST_BACKOFF_SECONDS, Backoff
+from etcdmaint.protection.sample import Sample
 
 _REFILL_INTERVAL_SECONDS = 300.0
 _RIGHTS_CHECK_INTERVAL_SECONDS = 60.0
@@ -57,6 +64,7 @@ class RescueStandby:
         self._abandoned_lock = AbandonedLockWatcher(deps, self.tickets, self.new_compactor)
         # Whether another client has ended an outage that we have tried to end, since the last refill.
         self._was_forestalled = False
+        self._has_tickets_to_return = False
         # When each of these is due again.
         self._refill_at = -math.inf
         self._check_rights_at = -math.inf
@@ -78,7 +86,18 @@ class RescueStandby:
     def note_end_of_outage(self, *, was_forestalled: bool) -> None:
         """Have the tickets refilled. `was_forestalled` says that we have tried, but another has ended it."""
         self._was_forestalled = was_forestalled
+        self._has_tickets_to_return |= self._backoff.has_given_up
         self.schedule_ticket_check()
+
+    async def return_tickets(self, cluster: ClusterClient, sample: Sample) -> None:
+        """In a pause, in place of `prepare`: replace the tickets that our rescue has spent when it gave up.
+
+        That kept every replica from another attempt, and must not hold for the next outage. Like the release
+        of a lock, it ends our own work, so a pause does not put it off.
+        """
+        if self._has_tickets_to_return and has_room_for_tickets(sample.sizes[sample.fullest_id]):
+            await replace_spent_tickets(cluster.client(sample.fullest_id), timeout=self._timeout)
+            self._has_tickets_to_return = False
 
     def take_unreported_action(self) -> str:
         """Return, once, what another process's rescue has done, if that process has not reported it."""
@@ -118,6 +137,7 @@ class RescueStandby:
             remaining = await self.tickets.read(member)
             return None if self.tickets.has_enough_tickets(remaining) else _NO_ROOM
         tickets = await self._refill_tickets(member, member_id, sizes)
+        self._has_tickets_to_return = False
         if tickets.held:
             await self._abandoned_lock.watch(
                 member, tickets.lowest, follows_outage=self._was_forestalled

@@ -6,7 +6,6 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.defrag.locking.tickets import refill
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.protection.rescue.live_data import LiveDataMeter
 from tests.unit.clock import FakeClock
@@ -37,10 +36,9 @@ async def step_while_paused(scene):
 
 
 async def end_outage_while_paused(scene):
-    """A person ends it, and writes new tickets, as `etcdmaint rescue` does."""
+    """A person ends it with etcdctl, which writes no tickets."""
     scene.use(0.1)
     scene.world.set_nospace(False)
-    await refill(PretendedClient(scene, scene.world.members[1]), 120, timeout=5)
     await step_while_paused(scene)
 
 
