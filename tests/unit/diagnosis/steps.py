@@ -251,6 +251,7 @@ STEPS = {
         Followed("test_objects_that_wait_for_a_finalizer_are_released"),
     ],
     "volume_steps._WAIT_FOR_ROOM": [WARNING],
+    "volume_steps._CHECKS_ROOM": ["It says what the command before it does."],
     "volume_steps.other_files_finding": [MACHINE],
     "volume_steps._DIAGNOSE_AGAIN": [AGAIN],
     "volume_steps._CANNOT_GROW": [MACHINE],

@@ -10,8 +10,9 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.facts import DiagnosisFacts
+from etcdmaint.etcd.local.disk import MeasuredDisk
 from tests.unit.cli.modelled_etcd import ModelledEtcd
-from tests.unit.diagnosis.diagnosing import MIB, member
+from tests.unit.diagnosis.diagnosing import FULL, MIB, member
 
 
 @pytest.mark.parametrize(
@@ -40,3 +41,19 @@ def test_history_is_dropped_first_only_if_there_is_no_time_or_room_to_copy_it(
     calls = [step.call for step in findings_of(found)[0].steps if step.call]
     assert [call.verb for call in calls] == verbs
     assert set(calls) <= found.obstacles.keys()
+
+
+@pytest.mark.parametrize(("spare", "refused"), [(1 << 30, False), (MIB, True)])
+def test_the_rescues_own_check_tells_the_plan_whether_it_has_room(
+    etcdmaint, monkeypatch, spare, refused
+):
+    model = ModelledEtcd(etcdmaint, monkeypatch)
+    model.fill(1.1)
+    target = replace(
+        target_from(endpoints=(model.members[0].url,)),
+        measure_disk=lambda _: MeasuredDisk(spare),
+    )
+    facts = DiagnosisFacts(members=(member(size=2048, in_use=2048),), alarms=FULL, live_bytes=MIB)
+    found = model.loop.run_until_complete(with_obstacles(ConnectionOptions(target, 30, 30), facts))
+    assert found.rescue_lacks_disk is refused
+    assert [bool(each) for each in found.obstacles.values()] == [refused]

@@ -10,7 +10,6 @@ from etcdmaint.cli.diagnosis.failed_copies import failed_copies
 from etcdmaint.diagnosis.facts import FindingLevel
 from etcdmaint.diagnosis.model.pace import GrowthRates, RetentionEstimate
 from etcdmaint.etcd.local.disk import MeasuredDisk, measure_directory
-from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, diagnosed, member
@@ -93,36 +92,48 @@ def test_a_file_over_its_quota_is_not_called_calm():
     )
 
 
-@pytest.mark.parametrize("alarms", [frozenset(), FULL])
+def on_a_tight_volume(free, live, quota, **facts):
+    tight = on(volume(free=free), 52, 51, quota)
+    return diagnosed(
+        replace(tight, disk=replace(tight.disk, wal=122 * MIB)),
+        live_bytes=live * MIB,
+        live_bytes_range=ByteRange(live * MIB, live * MIB, 51 * MIB),
+        live_bytes_are_sampled=True,
+        history_bytes=(51 - live) * MIB,
+        **facts,
+    )
+
+
 @pytest.mark.parametrize(
-    ("free", "most", "sampled", "backups", "waits"),
+    ("free", "refused", "waits"),
     [
-        pytest.param(9, 1, False, 0, False, id="counted"),
-        pytest.param(9, 1, True, 0, True, id="sampled"),
-        pytest.param(9, 8, False, 0, True, id="the high end does not fit"),
-        pytest.param(2, 1, False, 0, True, id="no room for a page of large old values"),
-        pytest.param(9, 1, False, 1, True, id="a snapshot is read"),
-        pytest.param(9, 1, False, None, True, id="a snapshot may be uncounted"),
+        pytest.param(9, False, False, id="its own check passes"),
+        pytest.param(9, True, True, id="its own check fails"),
+        pytest.param(2, False, True, id="the smallest copy does not fit"),
     ],
 )
-def test_history_is_dropped_at_once_only_if_the_copies_surely_fit(
-    alarms, free, most, sampled, backups, waits
-):
-    tight = on(volume(free=free), 52, 51, 52 if alarms else 64)
-    page = MemberMetrics(snapshot_streams=backups, undercounts_grpc_calls=backups is None)
-    disk = replace(tight.disk, metrics=page, wal=122 * MIB)
-    live = ByteRange(MIB, MIB, most * MIB)
-    found = diagnosed(
-        replace(tight, disk=disk),
-        alarms=alarms,
-        live_bytes=MIB,
-        live_bytes_range=live,
-        history_bytes=50 * MIB,
-        live_bytes_are_sampled=sampled,
-    )
-    assert ("rescue" if alarms else "compact") in commands(found)[0]
-    assert ("Wait until the volume" in steps(found)) is waits
+def test_an_outage_waits_for_a_larger_volume_only_if_the_rescue_needs_it(free, refused, waits):
+    found = on_a_tight_volume(free, live=2, quota=52, alarms=FULL, rescue_lacks_disk=refused)
+    rescue = next(each for each in found.plan.steps if "etcdmaint rescue" in each.command)
+    (enlarge,) = (each for each in found.plan.steps if "nlarge the volume" in each.text)
+    assert (enlarge.number < rescue.number) is waits
+    assert ("Wait until the volume has room." in rescue.warnings) is waits
     assert ("If the volume cannot grow" in steps(found)) is waits
+    assert ("refuses if its copies do not fit" in str(rescue.notes)) is not waits
+
+
+@pytest.mark.parametrize(("free", "waits"), [(9, False), (2, True)])
+def test_without_an_outage_the_volume_comes_first(free, waits):
+    found = on_a_tight_volume(free, live=2, quota=64)
+    assert steps(found).startswith("Enlarge the volume")
+    assert "compact" in commands(found)[0]
+    assert ("Wait until the volume" in steps(found)) is waits
+
+
+def test_a_larger_quota_comes_after_the_larger_volume():
+    found = on_a_tight_volume(60, live=50, quota=52, alarms=FULL)
+    assert "raise --quota-backend-bytes" in steps(found)
+    assert steps(found).startswith("Enlarge the volume")
 
 
 def stopped(disk, *members, **facts):
