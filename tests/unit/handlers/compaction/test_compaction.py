@@ -6,7 +6,13 @@ from typing import Any
 import pytest
 
 from etcdmaint.compaction.progress import Progress
-from etcdmaint.errors import MemberUnreachable, NoLeader, PermissionDenied, SpaceExceeded
+from etcdmaint.errors import (
+    MemberUnreachable,
+    NoDiskSpace,
+    NoLeader,
+    PermissionDenied,
+    SpaceExceeded,
+)
 from etcdmaint.etcd.target import Target
 from etcdmaint.handlers.compaction.conditions import compacting_condition
 from tests.unit.clock import FakeClock, settle
@@ -140,6 +146,22 @@ async def test_one_event_when_it_stalls_and_one_when_it_works_again() -> None:
         assert successor.condition()["reason"] == "Starting"
         await successor.clock.advance(900)
         assert successor.reasons == ["CompactionResumed"]
+
+
+@pytest.mark.parametrize(
+    ("error", "reason"), [(None, "NoSpaceAlarm"), (NoDiskSpace("etcd is full"), "NoDiskSpace")]
+)
+async def test_the_condition_follows_a_rescue_before_the_next_round(error, reason) -> None:
+    async with working() as world:
+        await world.connect(**EVERY)
+        await world.clock.advance(640)
+        (compactor,) = world.compactors
+        compactor.progress.nospace, compactor.progress.error = True, error
+        for errors, expected in ((("alarm:NOSPACE",), reason), ((), "WonLast")):
+            for cluster in world.dialled:
+                cluster.changed = {"leader": 1, "errors": errors}
+            await world.clock.advance(90)
+            assert world.condition()["reason"] == expected
 
 
 async def test_a_cluster_that_was_never_reached_stalls_as_well() -> None:
