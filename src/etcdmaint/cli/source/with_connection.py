@@ -12,15 +12,17 @@ and Kubernetes clients are imported only when a command runs.
 """
 
 import functools
-from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
 import click
 from click.core import ParameterSource
 
+from etcdmaint.cli.exits import unwrap_exception_group
 from etcdmaint.cli.options import KEYSPACE, VOLUME_SIZE, option_group
+from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.allowed import READS_ETCD, EtcdSource, Flags, SourceRule
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.connection_flags import TUNNEL_DIAL_SECONDS, options_for_sources
@@ -29,9 +31,11 @@ from etcdmaint.cli.source.file_input import checking_file
 from etcdmaint.cli.source.given_options import GivenOptions, SourcePolicy, current_policy
 from etcdmaint.cli.source.resolution import resolve_source
 from etcdmaint.cli.source_flag_advice import remember_source_flags
+from etcdmaint.errors import EtcdError, RPCTimeout
 lazy from etcdmaint.cli.source.storage_prefix import keyspace_of_source
 lazy from etcdmaint.etcd.local.disk import LocalDisks
 lazy from etcdmaint.etcd.local.host import LocalHosts
+lazy from etcdmaint.health.leaderless import require_leader
 lazy from etcdmaint.keyspace import Keyspace
 
 
@@ -68,7 +72,7 @@ def with_connection[Command: Callable[..., Any]](
                 keywords["keyspace"] = _default_keyspace(
                     connection, keywords["keyspace"], policy.rule
                 )
-            with _explaining_errors(connection, policy.sources):
+            with _explaining_errors(connection, policy.sources), _naming_lost_majority(connection):
                 return command(*arguments, connection=connection, **keywords)
 
         options = options_for_sources(sources)
@@ -116,6 +120,24 @@ def _explaining_errors(
     if connection.tries_default_endpoint:
         return explaining_default_endpoint(sources)
     return connection.pods.with_pod_advice() if connection.pods else nullcontext()
+
+
+@contextmanager
+def _naming_lost_majority(connection: ConnectionOptions) -> Iterator[None]:
+    """If a timeout ends the command because etcd has no leader, raise ClusterNotHealthy in its place."""
+
+    async def ask_members() -> None:
+        with suppress(EtcdError):
+            async with await connection.open() as cluster:
+                await require_leader(cluster)
+
+    try:
+        yield
+    except (RPCTimeout, ExceptionGroup) as raised:
+        # If connecting has timed out, it would only do so again.
+        if connection.has_connected and isinstance(unwrap_exception_group(raised), RPCTimeout):
+            run_until_signal(ask_members(), doing="asking the members for their leader")
+        raise
 
 
 def _default_keyspace(
