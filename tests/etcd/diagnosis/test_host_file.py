@@ -90,7 +90,9 @@ def test_a_full_k3s_without_a_stored_alarm_gets_a_larger_quota(k3s):
     assert k3s.diagnose(code=1) == "READ-ONLY"
     assert f"no member answers: reading {k3s.database}" in k3s.said.errors
     assert k3s.database.stat().st_mtime_ns == before
-    assert "old revisions of configmaps/a/b" in k3s.said.about("takes no writes")["cause"]
+    cause = k3s.said.about("takes no writes")["cause"]
+    assert "old revisions of configmaps/a/b" in cause
+    assert "never been compacted" in cause
 
     drop_in = k3s.command("etcd-arg+").replace("/etc/", f"{k3s.host.root}/etc/")
     subprocess.run(["sh", "-c", drop_in], check=True)

@@ -95,6 +95,13 @@ def test_a_prefix_without_keys_is_said_loudly(cluster: EtcdCluster, etcdmaint: C
     assert "no Kubernetes objects found below /elsewhere/" in said.err
 
 
+def test_an_applications_keys_get_no_advice_on_the_prefix(etcd_cluster_factory, etcdmaint) -> None:
+    cluster = etcd_cluster_factory(size=1)
+    cluster.members[0].gateway.put(b"/app/a", b"1")
+    said = etcdmaint("storage", "scan", endpoints(cluster), FAST)
+    assert (said.code, "/app" in said.out, "--storage-prefix" in said.err) == (0, True, False)
+
+
 def test_keys_are_cut_where_that_is_asked_for(cluster: EtcdCluster, etcdmaint: CommandLine) -> None:
     found = scan(etcdmaint, cluster, "--redact", "--top=3")
     keys = {record["key"] for record in (*found["damaged"], *found["largest"])}

@@ -7,6 +7,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.chart.connect import facts, store
+from etcdmaint.cli.connect.notes import print_protection
+from etcdmaint.cli.connect.objects import with_protection
 from etcdmaint.cli.options import KubernetesOptions
 from etcdmaint.cli.reporter import TERMINAL
 from etcdmaint.kube.client import NotFound
@@ -105,6 +107,14 @@ def test_only_protect_lets_the_operator_drop_history(etcdmaint, monkeypatch, fla
     assert ("NOT protected" in said.err) is (not fields)
     assert connection["spec"].keys() - {"endpoints", "kubernetesStorage"} == fields
     assert policy["kind"] == "EtcdDefragPolicy"
+
+
+@pytest.mark.parametrize("spec", [{}, {"volumeSize": "8Gi"}])
+def test_no_rescue_is_promised_while_the_volume_is_not_known(capsys, spec):
+    print_protection(with_protection(made("EtcdConnection", spec=spec)), records={})
+    said = " ".join(capsys.readouterr().err.split())
+    assert ("If etcd is full, it drops all history" in said) is bool(spec)
+    assert ("only once the size of its volume is known, it drops" in said) is not bool(spec)
 
 
 @pytest.mark.parametrize("flag", ["--policy", "--protect", "--renew", "--values={}"])

@@ -323,6 +323,12 @@ def test_what_would_mix_up_two_clusters_is_refused_before_any_request(hosting, e
     assert any(why in said.err for why in ("runs etcd's Pods", "beside --statefulset", "For Pods"))
 
 
+def test_the_refusal_of_protect_names_the_field_to_set(hosting, etcdmaint):
+    hosting.statefulset()
+    said = etcdmaint("connect", "--protect", FLAG)
+    assert (said.code, "spec.quotaProtection" in said.err) == (2, True)
+
+
 def test_a_member_is_looked_for_in_its_pod_or_in_those_of_no_member(hosting):
     hosting.statefulset()
     members = [Member(1, "etcd-0"), Member(2, "b", ("http://etcd-2.peers:2380",)), Member(3, "c")]

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.api.vocabulary import SizeSource
+from etcdmaint.defrag.checks.unchecked import notes_on_skipped_checks
 from etcdmaint.defrag.copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.host import Host, HostCapacity
@@ -142,6 +143,14 @@ def test_a_run_checks_only_a_members_own_disk():
     assert refusal(protected, second).endswith("the volume has 400Mi (that of another member)")
     assert unknown_disks(protected, observation()) == []
     assert refusal(protected.without_volumes()) is None
+
+
+@pytest.mark.parametrize("source", [SizeSource.MEASURED, SizeSource.POD])
+def test_an_unchecked_disk_may_only_wait_for_its_measurement(source):
+    known = target(Host(volume=HostCapacity(400 * MIB, source)))
+    (note,) = notes_on_skipped_checks(known, observation(), (), lacks_limit=False)
+    assert "for m2, m3" in note.text
+    assert ("CronJob" in note.text) is (source is SizeSource.MEASURED)
 
 
 @pytest.mark.parametrize("stated", [None, 20 * GIB])
