@@ -228,6 +228,7 @@ STEPS = {
     "part_steps._READ_SNAPSHOT": [
         Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them")
     ],
+    "across._leave_to_operator": [AGAIN],
     "caveats.with_caveats": [WARNING, backup("cannot begin now"), "It says where a flag is set."],
     "facts.DiagnosisFacts": ["Its callers are listed."],
     "stop_under_nospace.stop_before_rescue": ["It is the next step, before the rescue."] * 3,

@@ -57,3 +57,15 @@ def test_the_rescues_own_check_tells_the_plan_whether_it_has_room(
     found = model.loop.run_until_complete(with_obstacles(ConnectionOptions(target, 30, 30), facts))
     assert found.rescue_lacks_disk is refused
     assert [bool(each) for each in found.obstacles.values()] == [refused]
+
+
+def test_nobody_is_told_to_break_a_lock_that_was_taken_during_the_diagnosis(etcdmaint, monkeypatch):
+    model = ModelledEtcd(etcdmaint, monkeypatch)
+    model.hold_lock()
+    connection = ConnectionOptions(target_from(endpoints=(model.members[0].url,)), 30, 30)
+    facts = DiagnosisFacts(members=(member(size=1800, in_use=300),), live_bytes=290 * MIB)
+    (obstacle,) = model.loop.run_until_complete(
+        with_obstacles(connection, facts)
+    ).obstacles.values()
+    assert "held by another" in obstacle
+    assert "--break-lock" not in obstacle

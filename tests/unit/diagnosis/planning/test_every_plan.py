@@ -66,6 +66,7 @@ NEVER_DRAWN = {
     "our_user_lacks_root": "It adds one step before the others, which test_compactor.py has.",
     "unknown_sizes": "It adds one sentence to a step, which test_pace.py has.",
     "rescue_lacks_disk": "It has the effect of a copy that cannot fit. test_volume.py has both.",
+    "operator_run": "It puts a wait in the place of `defrag`, which test_operator_at_work.py has.",
     "new_pod_risk": "It adds one warning to a step, which test_pods.py has.",
     "quotas_in_pods": "They add one note or finding, which test_pods.py has.",
 }
