@@ -103,13 +103,14 @@ class StampReader:
 
     def __init__(self, object_reader: ObjectReader) -> None:
         self._object_reader = object_reader
-        self._lease_prefix = object_reader.keyspace.prefix("coordination.k8s.io", "leases")
+        leases = object_reader.keyspace.prefix("coordination.k8s.io", "leases")
+        self._lease_prefix = leases + b"kube-system/"
         self._dates: list[tuple[int, int]] = []
         """Revisions in rising order, each with the Unix time at which it was stamped."""
 
     async def read_leases(self, member: MemberClient, revision: int = 0) -> None:
         """Date the revisions after this one, or else the coming ones, by one small read. It may fail."""
-        prefix = self._lease_prefix + b"kube-system/"
+        prefix = self._lease_prefix
         with suppress(EtcdError):
             leases = await member.range(
                 prefix,
@@ -121,17 +122,18 @@ class StampReader:
             for lease in leases.kvs:
                 self.note(lease)
 
-    def note(self, entry: KeyValue) -> None:
-        """Date the revisions after this entry, if it is a Lease."""
+    def note(self, entry: KeyValue) -> bool:
+        """Date the revisions after this entry, if it is a Lease in kube-system. Return whether that is news."""
         if entry.key.startswith(self._lease_prefix):
             seconds = self._stamp(entry).seconds
             if seconds > self._earliest_time(entry.mod_revision):
                 insort(self._dates, (entry.mod_revision, seconds))
                 del self._dates[:-_MAX_DATES]
+                return True
+        return False
 
     def has_old_stamp(self, entry: KeyValue) -> bool:
         """Whether this is an update that the manager with the newest stamp cannot have made."""
-        # Most revisions of a file are parsed only here, so the cheap tests come first.
         is_dated_update = entry.version > 1 and bool(self._dates)
         return is_dated_update and self._is_old(self._stamp(entry), entry.mod_revision)
 
