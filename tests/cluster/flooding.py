@@ -106,8 +106,9 @@ class Scene(contextlib.ExitStack):
 
     _has_churn = False
 
-    def __init__(self, folder, quota, *values, **plane_options):
+    def __init__(self, folder, quota, *values, etcd_options=None, **plane_options):
         super().__init__()
+        self._etcd_options = etcd_options or {"size": 1}
         self.folder, self.quota, self._values, self._plane_options = (
             folder,
             quota,
@@ -118,7 +119,9 @@ class Scene(contextlib.ExitStack):
     def __enter__(self):
         with contextlib.ExitStack() as stack:
             self.etcd = stack.enter_context(
-                EtcdCluster(self.folder / "etcd", size=1, quota_backend_bytes=self.quota)
+                EtcdCluster(
+                    self.folder / "etcd", quota_backend_bytes=self.quota, **self._etcd_options
+                )
             )
             self.prepare_etcd()
             self.plane = stack.enter_context(
