@@ -1,4 +1,4 @@
-"""Show the whole mission on real servers: a rescue, a compaction, an EtcdDefrag, and compression.
+"""Show the whole mission on real servers: a brake, a rescue, a compaction, an EtcdDefrag, and compression.
 
 Run by `make demo`. It ends everything that it started, also on Ctrl-C. With KEEP=1 it stays until Ctrl-C, so
 that a second terminal can look around. With KUBERNETES=1.38 the API server compresses, in place of a gateway.
@@ -14,7 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from scripts.demo import compression, defrag, rescue
+from scripts.demo import brake, compression, defrag, rescue
 from scripts.demo.cluster import RELEASES, Cluster, running_cluster
 from scripts.demo.story import DemoFailed, quote, say, step
 from tests.controlplane import build
@@ -69,6 +69,7 @@ def tell(folder: Path, kubernetes: str, *, keep: bool) -> None:
     print(f"Data and logs lie in {folder} until the demo has ended.", flush=True)
     began = time.monotonic()
     with running_cluster(folder, kubernetes) as cluster:
+        brake.brake_and_lift(cluster)
         rescue.fill_and_heal(cluster)
         defrag.compact(cluster)
         defrag.defragment(cluster)

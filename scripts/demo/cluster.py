@@ -13,7 +13,7 @@ from typing import Any
 
 from scripts.demo.story import MIB, mebibytes, say, step
 from tests.bench.bench_compression_objects import Objects
-from tests.cluster.chart import CHART, helm_command, helm_environment
+from tests.cluster.chart import CHART, ROOT, helm_command, helm_environment
 from tests.cluster.objects import condition, connect, path_of
 from tests.cluster.replicas import Replica, replica_of
 from tests.controlplane.apiserver import ControlPlane
@@ -29,12 +29,14 @@ STEP_LIMIT_SECONDS = 180.0
 
 _OBJECTS, _OBJECT_BYTES = 300, 25_000
 _RELEASE = "etcdmaint"
+_BRAKE_CRD = "etcdbrakes.etcdmaint.io"
 # On a real cluster, the chart's Job measures these. The demo has no node on which a Job could run.
 _SIZES = {"volumeSize": "2Gi", "memorySize": "2Gi"}
 # The examples' objects are in the namespace default. There is no kube-controller-manager that could carry
 # out a StorageVersionMigration, so the command line rewrites the objects.
 _VALUES = (
-    "features.storageCompression=true,controlPlaneNamespaces={default},compression.migrationObject="
+    "features.storageCompression=true,controlPlaneNamespaces={default},compression.migrationObject=,"
+    "brake.runawayWriters=true,crds.etcdBrake.install=false"
 )
 
 
@@ -147,7 +149,10 @@ def running_cluster(folder: Path, kubernetes: str) -> Iterator[Cluster]:
 
 
 def _install_chart(plane: ControlPlane, folder: Path) -> None:
-    say(f"$ helm install {_RELEASE} deploy/chart/etcdmaint --namespace {_RELEASE} ...")
+    # A policy that is installed together with its CRD denies nothing for up to half a minute.
+    plane.apply(ROOT / "crds" / f"{_BRAKE_CRD}.yaml")
+    plane.wait_established(_BRAKE_CRD)
+    say(f"$ helm install {_RELEASE} deploy/chart/etcdmaint --set brake.runawayWriters=true ...")
     words = ("install", _RELEASE, str(CHART), f"--namespace={_RELEASE}", "--create-namespace")
     subprocess.run(
         helm_command(*words, f"--set={_VALUES}", kubeconfig=plane.kubeconfig()),

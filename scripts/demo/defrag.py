@@ -1,4 +1,4 @@
-"""The demo's second part: the election compacts history, and an EtcdDefrag returns the freed pages."""
+"""The demo's third part: the election compacts history, and an EtcdDefrag returns the freed pages."""
 
 import json
 from typing import Any

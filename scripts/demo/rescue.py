@@ -1,4 +1,4 @@
-"""The demo's first part: a controller fills etcd with history, and the operator heals it."""
+"""The demo's second part: without its brake, the controller fills etcd, and the operator heals it."""
 
 import time
 from typing import Any
@@ -8,27 +8,28 @@ from scripts.demo.story import DemoFailed, expect, mebibytes, say, step
 from tests.controlplane.kubeapi import ApiError
 
 VALUE_BYTES = 900_000
-_NAME, _WRITER = "prices", "price-syncer"
+WRITER = "price-syncer"
+_NAME = "prices"
 _REFUSAL = "database space exceeded"
 
 
-def rewrite_prices(cluster: Cluster, number: int) -> None:
-    """Write another revision of one large ConfigMap; number 1 creates it. Raises ApiError."""
+def rewrite_prices(cluster: Cluster, number: int, *, is_new: bool = False) -> Any:
+    """Write another revision of one large ConfigMap, and return it. Raises ApiError."""
     body = {
         "metadata": {"name": _NAME},
         "data": {"number": str(number), "table": "x" * VALUE_BYTES},
     }
-    method, path = ("POST", CONFIG_MAPS) if number == 1 else ("PUT", f"{CONFIG_MAPS}/{_NAME}")
-    cluster.plane.api.request(method, f"{path}?fieldManager={_WRITER}", body)
+    method, path = ("POST", CONFIG_MAPS) if is_new else ("PUT", f"{CONFIG_MAPS}/{_NAME}")
+    return cluster.plane.api.request(method, f"{path}?fieldManager={WRITER}", body)
 
 
 def fill_and_heal(cluster: Cluster) -> None:
     """Tell how etcd gets full and heals. Raises DemoFailed."""
-    step("A controller fills etcd, and the operator heals it")
+    step("Without the brake, the controller fills etcd, and the operator heals it")
     api = cluster.plane.api
     acknowledged = _write_until_refused(cluster)
     refused_at, size_before = time.monotonic(), cluster.file_size()
-    say(f'After {acknowledged} writes of one large ConfigMap, Kubernetes answers "{_REFUSAL}".')
+    say(f'After {acknowledged} more writes, Kubernetes answers "{_REFUSAL}".')
     # The status tells of the rescue seconds after it has ended.
     outage = _write_until_accepted(cluster) - refused_at
 
@@ -43,7 +44,7 @@ def fill_and_heal(cluster: Cluster) -> None:
         f"The file: {mebibytes(size_before)} -> {mebibytes(cluster.file_size())}."
     )
     say(f'The EtcdConnection records the incident: "{incident["action"]}"')
-    expect(cause and cause.get("writer") == _WRITER, f"the incident names another cause: {cause}")
+    expect(cause and cause.get("writer") == WRITER, f"the incident names another cause: {cause}")
     say(
         f"The operator names the cause: {cause['writer']} wrote {cause['percent']} % of the latest "
         f"bytes, as {cause['resource']}."
