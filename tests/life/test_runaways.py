@@ -51,6 +51,17 @@ def test_a_writer_is_not_braked_while_protection_keeps_min_history():
     play(story)
 
 
+def test_on_hold_a_writer_is_not_braked_while_the_regular_compaction_keeps_up():
+    async def story(stage):
+        stage.start_writer(Writer(680))
+        member = stage.etcd.members[0]
+        assert await stage.until(lambda: member.in_use > 0.91 * stage.quota or stage.brakes, 1000)
+        assert await stage.until(lambda: member.in_use < 0.6 * stage.quota, 100)
+        assert (stage.messages("Braked"), stage.no_space.total()) == ([], 0)
+
+    play(story, **UNKNOWN)
+
+
 def test_nothing_is_braked_without_the_chart_value():
     async def story(stage):
         stage.start_writer(Writer(32))

@@ -43,6 +43,9 @@ class QuotaPressure:
     regular_interval: float
     """The seconds that the next regular compaction may be away."""
     min_history: float
+    regular_round_in: float = 0.0
+    """The seconds until that compaction has freed `regular_round_frees` bytes; not positive if unknown."""
+    regular_round_frees: float = 0.0
     is_on_hold: bool = False
     """Whether history is not compacted early, because a host has no room for more log, or an unknown size."""
     keeps_least_history: bool = False
@@ -53,6 +56,11 @@ class QuotaPressure:
         """Return the seconds until etcd is full at this rate, if nothing is compacted."""
         free_bytes = self.quota - self.used_bytes
         return seconds_until_full(free_bytes, history_rate=bytes_per_second) - self.sample_age
+
+    def can_wait_for_regular_round(self, bytes_per_second: float) -> bool:
+        """Whether the next regular compaction comes in time, and leaves etcd no fuller than it is now."""
+        is_in_time = 0 < self.regular_round_in < self.seconds_left(bytes_per_second)
+        return is_in_time and self.regular_round_in * bytes_per_second < self.regular_round_frees
 
     @property
     def is_filling(self) -> bool:
@@ -77,8 +85,8 @@ def why_brake_is_due(pressure: QuotaPressure, written_bytes_per_second: float) -
     - etcd is full within five seconds. No compaction helps any more, whatever protection has kept so far.
     - Early compaction keeps only `minHistoryWhenCritical`. It has nothing left to give, and such a writer can
       be absorbed for minutes, and then fill etcd a second after a compaction.
-    - Protection is on hold, and etcd is about to pass 90 % of its quota. Until then, the regular compaction may
-      come in time. The rest is for the other clients, and for the pages that this compaction copies.
+    - Protection is on hold, etcd is about to pass 90 % of its quota, and no regular compaction helps in time.
+      The rest is for the other clients, and for the pages that this compaction copies.
     - etcd has just been rescued, and would be full again before any history is as old as `minHistory`. Such a
       writer may be too fast for the first case, since an idle etcd is sampled only every 15 seconds.
 
@@ -94,11 +102,18 @@ def why_brake_is_due(pressure: QuotaPressure, written_bytes_per_second: float) -
         return "etcd has just been full, and was filling again."
     rate = min(pressure.bytes_per_second, _MAX_FILE_BYTES_PER_BYTE * written_bytes_per_second)
     seconds_left = pressure.seconds_left(rate)
-    coming_bytes = (pressure.sample_age + pressure.compaction_seconds) * rate
-    share = (pressure.used_bytes + coming_bytes) / pressure.quota
-    if share <= NEARLY_FULL_SHARE:
+
+    def share_in(seconds: float) -> float:
+        return (pressure.used_bytes + (pressure.sample_age + seconds) * rate) / pressure.quota
+
+    if share_in(pressure.compaction_seconds) <= NEARLY_FULL_SHARE:
         return ""
-    if pressure.is_on_hold and share > HEADROOM_LIMIT and seconds_left < pressure.regular_interval:
+    if (
+        pressure.is_on_hold
+        and share_in(min(pressure.compaction_seconds, _LAST_SECONDS)) > HEADROOM_LIMIT
+        and seconds_left < pressure.regular_interval
+        and not pressure.can_wait_for_regular_round(rate)
+    ):
         return "etcd was nearly full, and protection was on hold."
     if seconds_left < _LAST_SECONDS:
         return "etcd would have been full within five seconds."

@@ -23,7 +23,7 @@ HOLD, LEAST, RESCUED = {"is_on_hold": True}, {"keeps_least_history": True}, {"wa
 def pressure(used, rate, **fields):
     """Bytes are thousandths of the quota."""
     usual = {"compaction_seconds": 3, "regular_interval": 300, "min_history": 75}
-    return QuotaPressure(quota=1000, used_bytes=used, bytes_per_second=rate, **usual, **fields)
+    return QuotaPressure(quota=1000, used_bytes=used, bytes_per_second=rate, **usual | fields)
 
 
 @pytest.mark.parametrize(
@@ -39,6 +39,11 @@ def pressure(used, rate, **fields):
         (890, 1, HOLD, ""),
         (900, 1, HOLD, "on hold"),
         (950, 0.1, HOLD, ""),
+        (700, 10, HOLD | {"compaction_seconds": 25}, ""),
+        (900, 1, HOLD | {"regular_round_in": 50, "regular_round_frees": 300}, ""),
+        (900, 1, HOLD | {"regular_round_in": 50, "regular_round_frees": 10}, "on hold"),
+        (900, 1, HOLD | {"regular_round_in": 150, "regular_round_frees": 300}, "on hold"),
+        (900, 1, HOLD | {"regular_round_in": -1, "regular_round_frees": 300}, "on hold"),
         (100, 20, RESCUED, "just been full"),
         (100, 10, RESCUED, ""),
     ],
