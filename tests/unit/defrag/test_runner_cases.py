@@ -12,9 +12,11 @@ from etcdmaint.api.vocabulary import LOCK_KEY, LeaderTransfer, MemberOutcome, Me
 from etcdmaint.defrag.duration.turn_limit import PastTurn, last_restart_of
 from etcdmaint.defrag.locking.lock import LockValue
 from etcdmaint.defrag.member.stored_turns import TURNS_KEY, decode, encode
+from etcdmaint.defrag.presence import MemberPresence
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, RunGone, RunOutcome, RunResult, RunState
 from etcdmaint.defrag.run import MemberTurn, Timing
 from etcdmaint.defrag.run_queue import RunQueue
+from etcdmaint.defrag.runner import Runner
 from etcdmaint.errors import (
     AuthenticationFailed,
     AuthenticationRequired,
@@ -1017,8 +1019,7 @@ class TestTheTimeThatATurnMayTake:
     @pytest.mark.parametrize("dry_run", [False, True])
     def test_the_assumed_rate_does_not_keep_a_full_etcd_full(self, dry_run: bool) -> None:
         world = self.full_world(1.0)
-        process = Process(world, "1", liveness=self.LIVENESS)
-        result = timeless(process.sweep(dry_run=dry_run).run())
+        result = self.run_of_a_rescue(world, dry_run=dry_run)
         assert {row.reason for row in result.state.rows}.isdisjoint({"TurnTooLong"})
         assert (result.ending, world.nospace) == (RunOutcome.DONE, dry_run)
         risk = "may be blocked for longer than the liveness probe of Pod kube-system/etcd-m1 allows"
@@ -1030,8 +1031,17 @@ class TestTheTimeThatATurnMayTake:
     ) -> None:
         """With the reserve, 9 s exceed the probe's 11 s."""
         world = self.full_world(seconds)
-        timeless(Process(world, "1", liveness=self.LIVENESS).sweep().run())
+        self.run_of_a_rescue(world)
         assert sum(member.asked for member in world.members.values()) == asked
+
+    def test_a_run_that_would_forget_a_restart_does_not_try_the_disk_of_a_full_etcd(self) -> None:
+        result = timeless(Process(self.full_world(1.0), "1", liveness=self.LIVENESS).sweep().run())
+        assert {row.reason for row in result.state.rows} == {"TurnTooLong"}
+
+    def run_of_a_rescue(self, world: World, **changes: Any) -> RunResult:
+        process = Process(world, "1", liveness=self.LIVENESS)
+        deps = replace(process.dependencies(**changes), presence=MemberPresence(process, 0.0))
+        return timeless(Runner(deps, connect=process.connect).run())
 
     def full_world(self, seconds: float) -> World:
         world = World([seconds, seconds], nospace=True)
