@@ -129,6 +129,13 @@ def test_the_operators_brakes_are_reported_with_what_they_deny():
     )
 
 
+def test_a_brake_on_updates_is_always_reported_since_its_writer_cannot_be_seen():
+    brake = {"resource": REPORTS, "manager": "scan", "operation": "Update", "state": "InForce"}
+    sentence = f"The operator has braked updates of {REPORTS} with field manager scan."
+    assert sentence in reported(QUIET, "", brakes=[brake]).reported
+    assert sentence not in reported(QUIET, "", brakes=[brake | {"state": "Lifted"}]).reported
+
+
 def test_the_brake_goes_where_the_fields_say_and_is_the_only_one_on_the_screen():
     source = {"resource": REPORTS, "namespace": "sandbox", "writer": "scanner"}
     facts = reported(QUIET, sentence("jobs.batch", "ci"), flood=source)

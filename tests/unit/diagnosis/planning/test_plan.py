@@ -448,6 +448,12 @@ def test_protection_is_said_to_absorb_only_while_it_does(screen, change):
     assert "absorbs" not in screen(replace(ABSORBED, **change))
 
 
+def test_an_ordinary_writer_is_not_blamed_for_the_early_compaction_of_one_that_has_stopped(screen):
+    text = screen(replace(ABSORBED, **writes(0.5, new=False)))
+    assert "runaway" not in text
+    assert "Stop" not in text
+
+
 @pytest.mark.parametrize("source", ["old revisions", "a watch or a file"])
 @pytest.mark.parametrize(("second", "others"), [(1, ("blue",)), (2, ())])
 def test_of_two_writers_within_one_second_neither_is_known_to_be_the_last(source, second, others):
