@@ -144,7 +144,7 @@ class Bystander:
             self.read_only_since = self.read_only_since or now
         else:
             self.outcomes["failed"] += 1
-            print("the bystander:", status, self._client.message[:300], file=sys.stderr)
+            print("the bystander:", status, *self._client.message.split(), file=sys.stderr)
 
     @property
     def stays_refused(self):
@@ -248,7 +248,8 @@ def measure(name, options):
             "Load, mean and most": f"{statistics.mean(observer.loads):.0f}, {max(observer.loads):.0f}",
             "The writer's MiB/s until its first refusal": f"{runaway.rate / MIB:.1f}",
             "It wrote, GiB": f"{runaway.written / GIB:.1f}",
-            "Brakes set at, s": ", ".join(f"{each:.0f}" for each in observer.brakes.values()),
+            "First brake after, s": next((f"{each:.0f}" for each in observer.brakes.values()), ""),
+            "Brakes, with their renewals": str(len(observer.brakes)),
             "Reasons of Protected": ", ".join(observer.reasons),
             "The bystander's writes refused": f"{outcomes['refused']} of {outcomes.total()}",
             "Its writes that failed otherwise": str(outcomes["failed"]),
