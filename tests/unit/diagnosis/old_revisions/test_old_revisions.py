@@ -202,6 +202,20 @@ def test_few_points_of_each_key_do_not_favor_the_middle_of_its_life():
     assert shares == pytest.approx({"red": 60, "blue": 40}, abs=8)
 
 
+@pytest.mark.parametrize("turns", ["bbbbrrrrrr", "rrrbbbbrrr"])
+def test_slow_answers_do_not_put_the_smaller_of_a_keys_two_writers_first(turns):
+    member = VersionedEtcd()
+    for turn in turns:
+        value = objects.protobuf(size=20_000, more=objects.managed({"r": "red", "b": "blue"}[turn]))
+        for _ in range(10):
+            member.write(b"/registry/configmaps/default/state", value)
+    for _ in range(3):
+        beat(member, 1)  # Another revision gets other draws.
+        found = examine(member, seconds=0.05)
+        names_both = "by blue" in found.unknown and "by red" in found.unknown
+        assert [each.writer for each in found.rows] == ([] if names_both else ["red", "blue"])
+
+
 def test_the_first_of_a_few_writes_in_a_row_has_no_more_weight_than_the_others():
     shares = shares_of_turns(("red", 1, 0), ("blue", 4, 0))
     assert shares == pytest.approx({"red": 25, "blue": 75}, abs=3)
