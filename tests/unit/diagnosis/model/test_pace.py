@@ -7,6 +7,7 @@ import pytest
 
 from etcdmaint.diagnosis.facts import DiagnosisFacts, FindingLevel
 from etcdmaint.diagnosis.findings.connection_failure import connection_failure_finding
+from etcdmaint.diagnosis.measuring.counts import with_writers
 from etcdmaint.diagnosis.measuring.running.compaction_check import judge_by_old_bytes
 from etcdmaint.diagnosis.model.growth_rates import estimate_growth_rates
 from etcdmaint.diagnosis.model.pace import GrowthRates, GrowthSigns, RetentionEstimate
@@ -247,6 +248,53 @@ def test_folders_that_replace_each_other_are_no_leak():
     assert (
         watched(new + [(b"/m/1151/%d" % n, 0, 0, 0) for n in range(250)]).live_bytes_per_second == 0
     )
+
+
+def queue(folder, size, length, keys=400):
+    """Each new key replaces the one that is `length` keys older."""
+    return [
+        change
+        for n in range(keys)
+        for change in (
+            (b"%b/%d" % (folder, n + length), size, 1, 0),
+            (b"%b/%d" % (folder, n), 0, 0, 0),
+        )
+    ]
+
+
+@pytest.mark.parametrize("large_keys", [2, 10])
+@pytest.mark.parametrize(
+    ("folder", "length"), [(b"/site/queue", 40), (b"/site/queue", 4000), (b"/site/archive", 40)]
+)
+def test_a_queue_of_small_keys_hides_no_large_ones_that_stay(folder, length, large_keys):
+    large = [(b"/site/archive/a%d" % n, 200_000, 1, 0) for n in range(large_keys)]
+    pace = watched(queue(folder, 100, length) + large)
+    assert pace.live_bytes_per_second == pytest.approx(large_keys * 200_000 / 5, rel=0.3)
+
+
+def test_large_new_keys_beside_a_queue_are_not_called_updates():
+    now = TurnoverActivity(clock := Stopwatch(), ObjectReader(Keyspace()))
+    changes = [(b"/site/archive/%d" % n, 200_000, 1, 0) for n in range(10)]
+    changes += queue(b"/site/queue", 100, 40)
+    now.add(KeyValue(key, bytes(size), v, n, n) for n, (key, size, v, _) in enumerate(changes, 1))
+    clock.seconds = 5.0
+    assert not with_writers(DiagnosisFacts(members=()), now).writes_are_mostly_updates
+
+
+@pytest.mark.parametrize(
+    "large",
+    [
+        pytest.param([(b"/site/a/1", 900_000, 1, 0)], id="one large key"),
+        pytest.param(queue(b"/site/a", 200_000, 50, keys=10), id="a queue of large keys"),
+        pytest.param(
+            [(b"/site/new/%d" % n, 200_000, 1, 0) for n in range(10)]
+            + [(b"/site/old/%d" % n, 0, 0, 0) for n in range(10)],
+            id="a folder that replaces another",
+        ),
+    ],
+)
+def test_large_keys_beside_a_queue_are_not_always_growth(large):
+    assert watched(queue(b"/site/queue", 100, 4000) + large).live_bytes_per_second == 0
 
 
 @pytest.mark.parametrize(("size", "fills"), [(800, False), (20_000, True)])
