@@ -8,7 +8,6 @@ from scripts.demo.cluster import Cluster, output_of
 from scripts.demo.rescue import VALUE_BYTES, rewrite_prices
 from scripts.demo.story import (
     MIB,
-    DemoFailed,
     expect,
     mebibytes,
     quote,
@@ -27,19 +26,17 @@ _EXAMPLE = "examples/etcddefrag.yaml"
 
 
 def compact(cluster: Cluster) -> None:
-    """Tell how two compactors elect one. Raises DemoFailed."""
-    step("Two compactors hold kube-apiserver's election, and one of them compacts")
+    """Tell how a command takes a round of the election. Raises DemoFailed."""
+    step("A compaction takes a round of kube-apiserver's own election")
     for number in range(_UPDATES):
         rewrite_prices(cluster, -number)
     leader = cluster.etcd.leader()
     in_use_before = _in_use(cluster)
     say(f"{_UPDATES} more writes leave history behind: {mebibytes(in_use_before)} are in use.")
-    interval, rounds = _hold_election(cluster)
-    say(f"$ etcdmaint compact --interval={interval}s & etcdmaint compact --interval={interval}s")
-    for name, result in zip(("first", "second"), rounds, strict=True):
-        quote(
-            f"The {name} {result['reason']}: history is compacted to revision {result['revision']}."
-        )
+    say("$ etcdmaint compact --interval=2s")
+    with cluster.etcdmaint("compact", "--interval=2s", "--output=json") as process:
+        result = json.loads(output_of(process))
+    quote(f"The command {result['reason']}: history is compacted to revision {result['revision']}.")
     cluster.wait(
         lambda: in_use_before - _in_use(cluster) > _FREE_SPACE_ABOVE + VALUE_BYTES,
         "on an etcd that has freed its pages",
@@ -54,18 +51,6 @@ def _in_use(cluster: Cluster) -> int:
     """Return the most bytes in use of any member. Members count them anew when they write."""
     cluster.etcd.members[0].gateway.put(b"demo/write", b"")
     return max(member.status().db_size_in_use for member in cluster.etcd.members)
-
-
-def _hold_election(cluster: Cluster) -> tuple[int, list[dict[str, Any]]]:
-    """Return the interval, and the results of two commands that took part in the same round."""
-    # On a busy machine, one command can end before the other has begun. Then both win.
-    for interval in (2, 8, 32):
-        words = ("compact", f"--interval={interval}s", "--output=json")
-        with cluster.etcdmaint(*words) as first, cluster.etcdmaint(*words) as second:
-            rounds = [json.loads(output_of(process)) for process in (first, second)]
-        if sorted(result["reason"] for result in rounds) == ["lost", "won"]:
-            return interval, rounds
-    raise DemoFailed(f"the election had no single winner: {rounds}")
 
 
 def defragment(cluster: Cluster) -> None:

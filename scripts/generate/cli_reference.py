@@ -84,7 +84,7 @@ linearizable reads are answered); `history` with `revision`, `compactedRevision`
 nothing), `keyVersion` (0: no key), `keyRevision` (null: it says none); `compactedAt`; `compaction`, a
 sentence on them. If the connection fails, `status` prints only `exitCode`, `reason` and `message`.
 
-`compact`: `exitCode`, `reason` (won, lost, bootstrap: nothing to compact yet, already_compacted, raw: under
+`compact`: `exitCode`, `reason` (won, lost: compacted without writing the key, already_compacted, raw: under
 NOSPACE, restored, dry_run, QuotaReached, or that of a refusal or an error), `message`, `revision`.
 `compact --watch`: a document for each round,
 with `at`, `round`, `revision`, `keptRevisions`, `secondsSinceLast`.

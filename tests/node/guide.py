@@ -40,7 +40,4 @@ def make_something_to_reclaim(run: Callable[[str], str]) -> None:
     run(fill)
     said = run(compact)
     if "Compacted to revision" not in said:
-        # As the page says. The others' next round is five minutes away.
-        said = run(compact)
-    if "Compacted to revision" not in said:
         raise RuntimeError(f"the guide has compacted nothing: {said}")

@@ -110,13 +110,13 @@ def is_denied(node, host=0):
 
 
 def make_small(node):
-    """Step 5 of the runbook, which says to compact again if another compactor has won."""
+    """Step 5 of the runbook."""
 
     def run(command):
         return node.run("sh", "-c", command, stdin="y\n", timeout=600.0).stdout
 
     compact, defrag = commands("5. Make etcd small", FILLED_IN)
-    wait_until(lambda: "Another compactor won" not in run(compact), "the command wins", 120.0)
+    run(compact)
     return run(defrag)
 
 

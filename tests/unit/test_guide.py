@@ -5,7 +5,7 @@ import pytest
 from tests.node import on_kind
 from tests.node.guide import GUIDE, commands
 
-WON, LOST = "Compacted to revision 9.\n", "Another compactor won this interval (revision 2).\n"
+COMPACTED = "Compacted to revision 9.\n"
 
 
 def follow(rounds, defragmented):
@@ -26,13 +26,17 @@ def test_the_readme_installs_the_chart_as_the_guide_does():
     assert install in commands("Use the operator", readme)
 
 
-def test_a_compaction_that_loses_the_election_is_repeated():
-    follow([LOST, WON], "1")
+def test_a_guide_with_a_result_passes():
+    follow([COMPACTED], "1")
 
 
 @pytest.mark.parametrize(
     ("rounds", "defragmented", "fault"),
-    [([WON], "0", "no member"), ([WON], "", "no member"), ([LOST, LOST], "1", "compacted nothing")],
+    [
+        ([COMPACTED], "0", "no member"),
+        ([COMPACTED], "", "no member"),
+        ([""], "1", "compacted nothing"),
+    ],
 )
 def test_a_guide_without_a_result_fails(rounds, defragmented, fault):
     with pytest.raises(RuntimeError, match=fault):

@@ -120,7 +120,6 @@ def check_the_story(story: str) -> None:
         "accepts writes again",
         "price-syncer wrote",
         " won: ",
-        " lost: ",
         "kept its lease",
         "ConfigMaps as they were written",
     ):

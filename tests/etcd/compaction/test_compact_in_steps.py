@@ -109,15 +109,6 @@ async def test_large_values_that_are_spread_over_a_long_history_need_no_steps(et
     assert committed_size(member) < 0.95 * QUOTA
 
 
-def test_no_step_is_taken_if_another_compactor_wins_during_the_wait(start):
-    cluster, member = start()
-    begun = begin(cluster, "3s")
-    assert "waiting 3s" in begun.stderr.readline()
-    member.gateway.put(KEY, b"2")
-    out, _ = begun.communicate(timeout=60)
-    assert (begun.returncode, json.loads(out)["reason"], compactions(member)) == (0, "lost", [])
-
-
 def test_the_steps_go_on_when_another_compactor_wins_a_round_meanwhile(start):
     cluster, member = start()
     goal, begun = read_key(member).head, begin(cluster, "10ms", frozen_after=1)

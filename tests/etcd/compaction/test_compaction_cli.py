@@ -62,8 +62,8 @@ def test_status_tells_the_key_from_what_etcd_really_has(
     assert "History is compacted to revision 35, " in run(cluster, "status").stdout
 
 
-def test_a_round_takes_part_and_is_polite(etcd_cluster_factory: EtcdClusterFactory) -> None:
-    """It compacts to what it saw at its start, and not at all where another went first."""
+def test_it_compacts_to_what_it_saw_at_its_start(etcd_cluster_factory: EtcdClusterFactory) -> None:
+    """Also if another client wins a round during the wait."""
     cluster = etcd_cluster_factory(size=1)
     (member,) = cluster.members
     member.gateway.put(b"/registry/pods/a/b", b"1")
@@ -72,6 +72,7 @@ def test_a_round_takes_part_and_is_polite(etcd_cluster_factory: EtcdClusterFacto
     assert (won.returncode, won.stdout) == (0, f"Compacted to revision {seen}.\n")
     assert (read_key(member).version, compacted_to(member)) == (1, seen)
 
+    seen = read_key(member).head
     begun = subprocess.Popen(
         command(cluster, "compact", "--interval", "5s"),
         stdout=subprocess.PIPE,
@@ -82,9 +83,8 @@ def test_a_round_takes_part_and_is_polite(etcd_cluster_factory: EtcdClusterFacto
     assert "waiting 5s" in begun.stderr.readline()
     member.gateway.put(KEY, b"2")
     out, _ = begun.communicate(timeout=60)
-    assert begun.returncode == 0
-    assert "Another compactor won this interval" in out
-    assert compacted_to(member) == seen
+    assert (begun.returncode, out) == (0, f"Compacted to revision {seen}.\n")
+    assert (read_key(member).version, compacted_to(member)) == (3, seen)
 
 
 @pytest.mark.slow

@@ -27,6 +27,13 @@ def test_a_lost_majority_is_not_called_a_timeout(model, command):
     assert "etcd has no leader, and no answer comes from m2, m3." in said.err
 
 
+@pytest.mark.parametrize("seconds", [0, 100], ids=["from the start", "during the wait"])
+def test_compact_prints_a_lost_majority_as_its_document(model, seconds):
+    model.loop.call_later(seconds, lose_majority, model)
+    found = json.loads(model.run("compact", "-o", "json").out)
+    assert (found["exitCode"], found["reason"], found["revision"]) == (3, "NoLeader", 0)
+
+
 def test_a_timeout_beside_a_leader_stays_one(model, monkeypatch):
     model.members[2].stop()
     slow = AsyncMock(side_effect=RPCTimeout("no answer"))

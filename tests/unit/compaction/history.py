@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 
 from etcdmaint.compaction.election import COMPACT_REV_KEY
 from etcdmaint.errors import FutureRevision, PermissionDenied, RevisionCompacted, SpaceExceeded
-from etcdmaint.etcd.types import Header, KeyValue, PutOp, TxnResult
+from etcdmaint.etcd.types import Header, KeyValue, PutOp, RangeResult, TxnResult
 from tests.unit.defrag.interference import Scene, SceneCluster
 from tests.unit.defrag.pretended import CLUSTER_ID, MIB, PretendedClient, Rival, now
 
@@ -81,7 +81,9 @@ class _Client(PretendedClient):
             if holds:
                 assert isinstance(change, PutOp), "compact_rev_key was deleted"
                 self._process.announce(int(change.value))
-            return TxnResult(Header(CLUSTER_ID, 1, world.revision), holds)
+            header, key = Header(CLUSTER_ID, 1, world.revision), world.keys.get(COMPACT_REV_KEY)
+            read = RangeResult(header, kvs=(key,) if key else ())
+            return TxnResult(header, holds, responses=(read,) if failure and not holds else ())
 
         return await self._process.at("election", carry_out, sent=True)
 

@@ -1,9 +1,8 @@
 """Compacts the oldest history in small steps, until the rest fits into one compaction.
 
 `etcdmaint compact` works as kube-apiserver does: it notes the current revision, waits, and then
-competes with the API servers in one round of their election. If it wins, it compacts to that
-revision in one request. But etcd copies pages while it compacts, so near the quota that one request
-can raise NOSPACE.
+compacts to that revision in a round of the API servers' election, by one request. But etcd copies
+pages while it compacts, so near the quota that one request can raise NOSPACE.
 
 For example, if 10,000 revisions are to go and there is room to compact 3,000 at a time, this file
 takes three steps, and leaves the last 1,000 to the round. If no step has room, it refuses and says
@@ -131,8 +130,8 @@ class StepsBeforeRound:
         with suppress(EtcdmaintError):
             await warn_of_slow_steps(self._compaction, self._state.revision, self._reporter)
 
-    async def take_steps(self) -> ElectionState:
-        """Take steps until the rest fits into one compaction, and return the state for the election's round.
+    async def take_steps(self) -> None:
+        """Take steps until the rest fits into one compaction.
 
         Raises CompactionRefused if the rest may not fit, MembersDiffer, and EtcdError.
         """
@@ -164,7 +163,6 @@ class StepsBeforeRound:
         # If NOSPACE was armed meanwhile, the rest is compacted in one piece, which has to fit the
         # disks.
         await self._disks.require_room()
-        return await compaction.state_for_last_step(self._state.version)
 
     async def _step_with_retries(self) -> CompactionAllowance | None:
         """Take all steps but the last. If the rest may not fit, return the allowance."""
@@ -177,7 +175,7 @@ class StepsBeforeRound:
                     # Members may have come and gone since the last attempt.
                     await self._cluster.refresh()
                     await require_same_data(self._cluster, timeout=self._timeout)
-                return await compaction.take_all_but_last_step(self._state.version)
+                return await compaction.take_all_but_last_step()
             except MembersDiffer:
                 raise
             except TRANSIENT_ERRORS:

@@ -22,16 +22,6 @@ from etcdmaint.etcd.types import KeyValue
     ("held", "code", "text"),
     [
         (
-            Round(RoundResult.LOST, ElectionState(3, 90), 70),
-            ExitCode.DONE,
-            "won this interval (revision 70)",
-        ),
-        (
-            Round(RoundResult.LOST, ElectionState(0, 90)),
-            ExitCode.DONE,
-            "changed or deleted the key",
-        ),
-        (
             Round(RoundResult.LOST, ElectionState(), store_was_restored=True),
             ExitCode.FAILED,
             "is younger now",

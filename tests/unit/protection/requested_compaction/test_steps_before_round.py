@@ -112,16 +112,34 @@ def test_the_last_step_does_not_take_the_key_back_behind_another_compactor(stage
 
     after_two_steps(stage, compact_further)
     result = compact(stage)
-    assert (result.exit_code, result.reason, len(stage.compactions)) == (0, "lost", 2)
-    assert stage.announced == stage.goal + 1
+    assert (result.exit_code, result.reason, result.revision) == (
+        0,
+        "already_compacted",
+        stage.goal,
+    )
+    assert stage.compacted == stage.announced == stage.goal + 1
 
 
-def test_a_round_that_is_lost_at_the_last_moment_says_how_far_the_steps_came(stage):
-    stage.before("election", lambda: stage.announce(0))
+@pytest.mark.parametrize("state", ["room", "tight quota"])
+@pytest.mark.parametrize(
+    ("announced", "reason"),
+    [
+        pytest.param([-50], "won", id="an API server's round"),
+        pytest.param([-50, -40], "lost", id="a round before each of ours"),
+        pytest.param([1], "lost", id="a mirror's key that is ahead"),
+    ],
+)
+def test_it_compacts_to_its_revision_and_no_further_whoever_wins(
+    monkeypatch, state, announced, reason
+):
+    stage, left = Stage(monkeypatch, STATES[state]), list(announced)
+    for _ in announced:
+        stage.before("election", lambda: stage.announce(stage.goal + left.pop(0)))
     result = compact(stage)
-    assert (result.exit_code, result.reason, result.revision) == (0, "lost", stage.compacted)
-    assert 0 < stage.compacted < stage.goal
-    assert result.message.endswith("nothing more was compacted. Run this again for the rest.")
+    assert (result.exit_code, result.reason, left) == (0, reason, [])
+    assert result.message == f"Compacted to revision {stage.goal}."
+    assert result.revision == stage.compacted == stage.goal
+    assert stage.announced == stage.goal + (0 if reason == "won" else announced[-1])
 
 
 def test_a_restore_ends_the_steps(stage):
