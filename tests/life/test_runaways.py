@@ -171,3 +171,15 @@ def test_a_burst_that_has_ended_gets_no_bystander_braked():
         assert stage.messages("Braked") == []
 
     play(story, **TIGHT)
+
+
+def test_a_rollout_that_ends_by_itself_gets_no_brake_and_no_warning():
+    async def story(stage):
+        writer = stage.start_writer(Writer(32))
+        await stage.sleep(0.8 * 32)
+        writer.cancel()
+        await stage.sleep(10)
+        assert stage.brakes == []
+        assert [line for line in stage.log if "no brake" in line] == []
+
+    play(story)

@@ -142,9 +142,12 @@ class RunawayTask(EtcdTask):
             self._obstacle = ""
             return _SETTLE_SECONDS
         # Say so before the brake is due, because a full etcd stores no status.
-        is_written_fast = pressure.seconds_left(watch.bytes_per_second) < pressure.regular_interval
         if watch.has_verdict:
-            self._obstacle = obstacle if is_written_fast else ""
+            if not pressure.may_need_brake(watch.bytes_per_second):
+                self._obstacle = ""
+            # The last second of a burst that has ended has many bytes, but no stamp that advances.
+            elif pressure.may_need_brake(watch.latest_bytes_per_second):
+                self._obstacle = obstacle
         await watch.read(cluster.client(self._protection.protector.sampler.latest.fullest_id))
         return _BUSY_SECONDS
 

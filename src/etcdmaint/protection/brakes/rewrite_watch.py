@@ -59,6 +59,11 @@ class RewriteWatch:
         written = sum(write.bytes for each in self._readings for write in each.writes)
         return written / sum(each.seconds for each in self._readings) if written else 0.0
 
+    @property
+    def latest_bytes_per_second(self) -> float:
+        """The same for the latest reading alone."""
+        return sum(w.bytes / each.seconds for each in self._readings[-1:] for w in each.writes)
+
     def writer(self, may_brake: Callable[[MeasuredWriter], bool]) -> MeasuredWriter | None:
         """Return the measured writer, or None. Of two that fight, prefer one that the caller `may_brake`."""
         return measured_writer(

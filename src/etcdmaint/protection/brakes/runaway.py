@@ -74,6 +74,15 @@ class QuotaPressure:
         is_close = self.seconds_left(self.bytes_per_second) < _MEASURE_AHEAD_SECONDS
         return is_close or self.was_just_full or bool(why_brake_is_due(self, self.bytes_per_second))
 
+    def may_need_brake(self, written_bytes_per_second: float) -> bool:
+        """Whether these writes can make a brake due, so that a person must know why there is none.
+
+        Early compaction absorbs slower ones, such as those of a braked writer in the exempt namespaces.
+        """
+        horizon = self.regular_interval if self.is_on_hold else self.min_history
+        is_close = self.seconds_left(written_bytes_per_second) < horizon
+        return is_close or bool(why_brake_is_due(self, written_bytes_per_second))
+
 
 def why_brake_is_due(pressure: QuotaPressure, written_bytes_per_second: float) -> str:
     """Return a sentence on why etcd would fill without a brake, or "" if none is due.
@@ -116,7 +125,7 @@ def why_brake_is_due(pressure: QuotaPressure, written_bytes_per_second: float) -
     ):
         return "etcd was nearly full, and protection was on hold."
     if seconds_left < _LAST_SECONDS:
-        return "etcd would have been full within five seconds."
+        return "etcd could have been full within five seconds."
     if pressure.keeps_least_history and seconds_left < pressure.min_history:
         return "etcd was nearly full, although early compaction kept only minHistoryWhenCritical."
     return ""

@@ -65,6 +65,14 @@ def test_the_writer_is_measured_before_a_brake_is_due_and_not_all_the_time():
     assert not pressure(800, 10).needs_writer
 
 
+@pytest.mark.parametrize(
+    ("written", "fields", "is_told"),
+    [(25, {}, True), (1, {}, False), (1, HOLD, True), (2, LEAST, True)],
+)
+def test_nobody_is_told_of_a_missing_brake_for_writes_that_need_none(written, fields, is_told):
+    assert pressure(800, 25, **fields).may_need_brake(written) == is_told
+
+
 def test_after_a_rescue_the_measured_rate_counts_although_the_mean_has_decayed():
     assert pressure(100, 0, **RESCUED).needs_writer
     assert why_brake_is_due(pressure(100, 0, **RESCUED), 20)
