@@ -161,6 +161,10 @@ class Stage(holds.Stage):
         for brake in self.brakes:
             self.api.serve("DELETE", f"{BRAKES}/{brake.name}", {})
 
+    def pause(self):
+        paused = {"metadata": {"annotations": {"etcdmaint.io/paused": "true"}}}
+        self.api.serve("PATCH", path_of("etcdconnections", NAMESPACE, NAME), paused)
+
     async def restart_operator(self, seconds):
         self._kill_replicas()
         await self.sleep(seconds)

@@ -114,6 +114,22 @@ def test_a_brake_on_a_tight_host_is_renewed_also_after_it_has_ended_without_an_o
     play(story, **TIGHT)
 
 
+def test_a_pause_sets_no_brake_and_ends_none():
+    async def story(stage):
+        await braked(stage, Writer(32))
+        stage.pause()
+        await stage.restart_operator(5)
+        written = stage.etcd.stored
+        await stage.sleep(BRAKE_SECONDS + 60)
+        assert stage.protected["reason"] == "Paused"
+        assert stage.etcd.stored - written < stage.quota / 20
+        stage.start_writer(Writer(32, "other"))
+        assert await stage.until(lambda: stage.etcd.alarms, 60)
+        assert set(scopes(stage)) == {SCOPE}
+
+    play(story, **TIGHT)
+
+
 def test_the_upkeep_of_floods_and_that_of_runaways_keep_each_others_records():
     async def story(stage):
         flood = BrakeScope("jobs.batch", "ci")

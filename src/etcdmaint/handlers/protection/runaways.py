@@ -112,8 +112,9 @@ class RunawayTask(EtcdTask):
         member = cluster.client(self._protection.protector.sampler.latest.fullest_id)
         await brakes.read(member, keyspace, recorded=has_records)
         self._brakes_read_at = now
-        if not (brakes.records or brakes.brakes) or not await self._is_wanted(same_spec=False):
+        if not (brakes.records or brakes.brakes):
             return
+        # This goes on in a pause. The hosts have no room for the dose that a lapsed brake would let in.
         self._deps.leadership.assert_held()
         for brake in await brakes.prune_and_find_renewable():
             await brakes.renew(brake.scope)
@@ -124,7 +125,8 @@ class RunawayTask(EtcdTask):
         """Measure the writer, and brake it if that is due. Return the seconds until the next call."""
         brakes = self._brakes
         policy = brakes.policy
-        if not (policy and policy.brakes_runaway_writers and pressure.needs_writer):
+        may_brake = self._protection.is_active and pressure.needs_writer
+        if not (may_brake and policy and policy.brakes_runaway_writers):
             self._watch = None
             if not pressure.is_filling:
                 self._obstacle = ""
