@@ -243,9 +243,10 @@ spec:
                   maximum: 65535
                 volumeSize:
                   description: >-
-                    The size of the volume with each member's data. A member is skipped when its volume has
-                    too little space for the copy and the write-ahead log. If the volume is also measured,
-                    the smaller size counts. From 1Mi to 1Ei.
+                    The disk space that each member can have: what df shows as free for its data directory,
+                    plus what etcd takes there already. `etcdmaint status` prints it on a member's host. A
+                    member is skipped when this is too little for the copy and the write-ahead log. If the
+                    volume is also measured, the smaller size counts. From 1Mi to 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
@@ -545,7 +546,7 @@ spec:
                         type: string
                       memory:
                         description: >-
-                          The memory that the member can have, such as 7.6Gi. If it is unknown, set spec.memorySize.
+                          The memory that the member can have, such as 7.6Gi. If it is unknown, state memorySize.
                         type: string
                       memoryBytes:
                         description: The same in bytes; absent if it is unknown.
@@ -560,7 +561,7 @@ spec:
                         enum: [Stated, Measured, Pod, OtherMember]
                       volume:
                         description: >-
-                          The size of its data volume, such as 20Gi. If it is unknown, set spec.volumeSize.
+                          The disk space that the member can have, such as 20Gi. If it is unknown, state volumeSize.
                         type: string
                       volumeBytes:
                         description: The same in bytes; absent if it is unknown.

@@ -50,6 +50,8 @@ A migration sets it on its runs. |
 such as `earlyCompaction,rescue,minHistory=2m`. |
 | `etcdmaint.io/memory-size` | EtcdCluster | As `spec.memorySize` of an EtcdConnection, such as `8Gi`. \
 Quota protection needs it if the Pods have [no memory limit](../how-to/etcd-in-pods.md#an-etcdcluster). |
+| `etcdmaint.io/applied-values` | EtcdConnection, EtcdDefragPolicy | Set by the chart's Job: \
+what it has applied. Do not edit it. |
 | `etcdmaint.io/migrated` | StorageCompressionConfiguration | Set by the command line, to tell the \
 operator how \
 the migration of a resource has ended. |

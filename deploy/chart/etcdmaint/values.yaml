@@ -39,7 +39,8 @@ connect:
   forceConflicts: false
   measure:
     # -- Let the Jobs measure the memory and the data volume of etcd's hosts. false also discards what they have
-    # measured. Quota protection then needs connect.connection.memorySize and volumeSize.
+    # measured. Quota protection then needs connect.connection.memorySize and volumeSize: the free memory and disk
+    # space of a member's host, plus what etcd takes already.
     enabled: true
     # -- etcd's data directory on the hosts, instead of dataDir in files/profiles.yaml. Not for k3s, rke2 and kops.
     dataDir: ""

@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from etcdmaint.chart.last_applied import RECORD_ANNOTATION
+from etcdmaint.api.names import RECORD_ANNOTATION
 from etcdmaint.chart.secrets import MADE_BY
 from tests.cluster.chart import CHART, ROOT
 from tests.cluster.objects import condition

@@ -1,6 +1,7 @@
 """`etcdmaint status` and the connection flags against real etcd."""
 
 import json
+import re
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
@@ -82,6 +83,7 @@ def test_the_table_has_a_line_for_each_member(cluster: EtcdCluster, etcdmaint: C
     assert (said.code, said.err) == (0, "")
     lines = said.out.splitlines()
     assert [line.split()[0] for line in lines[:4]] == ["MEMBER", "etcd-0", "etcd-1", "etcd-2"]
+    assert re.search(r"can have \{volumeSize: \d+[MG]i, memorySize: \d+[MG]i\}", said.out)
     assert lines[-1] == "No run holds the lock of this cluster."
 
 

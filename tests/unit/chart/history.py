@@ -3,11 +3,12 @@
 A fake of server-side apply, for single fields. tests/cluster/connect/test_connect_values.py uses the real one.
 """
 
+from etcdmaint.api.names import CHART_MANAGER
 from etcdmaint.chart.change import ManagedObject
 from etcdmaint.chart.decision import decide
 from etcdmaint.chart.fields import flatten, nest
 from etcdmaint.chart.last_applied import RECORD_ANNOTATION
-from etcdmaint.chart.model import CHART_MANAGER, ChartValues
+from etcdmaint.chart.model import ChartValues
 from etcdmaint.chart.rules.previous_record import record_or_default
 
 INTERVAL, CRON = "compaction.interval", "schedule.cron"

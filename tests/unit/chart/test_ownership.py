@@ -2,9 +2,9 @@
 
 import pytest
 
+from etcdmaint.api.names import CHART_MANAGER
 from etcdmaint.chart.fields import field_managers
 from etcdmaint.chart.last_applied import RECORD_ANNOTATION
-from etcdmaint.chart.model import CHART_MANAGER
 from etcdmaint.chart.writes import KINDS
 from etcdmaint.kube.resources import FIELD_MANAGER
 from tests.unit.chart.fake_cluster import CONNECTION, Cluster

@@ -5,7 +5,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
-from etcdmaint.chart.model import CHART_MANAGER, ChartRevision
+from etcdmaint.api.names import CHART_MANAGER
+from etcdmaint.chart.model import ChartRevision
 from etcdmaint.chart.secrets import MADE_BY, delete_secrets, mark_secret
 from etcdmaint.kube.client import Forbidden, Rejected
 from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, JOBS, SECRETS

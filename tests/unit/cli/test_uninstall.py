@@ -6,9 +6,8 @@ import pytest
 
 from etcdmaint.api.custom_resources.connection import ETCD_CONNECTIONS
 from etcdmaint.api.custom_resources.defrag import ETCD_DEFRAGS
-from etcdmaint.api.names import FINALIZER
+from etcdmaint.api.names import CHART_MANAGER, FINALIZER
 from etcdmaint.api.object_name import ObjectName
-from etcdmaint.chart.model import CHART_MANAGER
 from etcdmaint.chart.secrets import MADE_BY
 from etcdmaint.chart.uninstall.leftovers import mark_connections_unknown, release_lease
 from etcdmaint.cli.commands import finalizers

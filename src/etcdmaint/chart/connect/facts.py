@@ -44,6 +44,8 @@ class ConnectionFacts:
     spec: dict[str, Any] = field(default_factory=dict)
     unknown: dict[str, str] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
+    other_defragmenters: list[str] = field(default_factory=list)
+    """A warning for each other program that may defragment this etcd."""
 
 
 class _MetricsPort(NamedTuple):
@@ -100,8 +102,7 @@ async def gather_facts(connection: HostConnection, cluster: ClusterClient) -> Co
         other_defragmenters, prefix=connection.target.kubernetes_prefix, timeout=timeout
     )
     try:
-        _, warnings = await ask_any_voter(cluster, find_others)
-        facts.warnings += warnings
+        _, facts.other_defragmenters = await ask_any_voter(cluster, find_others)
     except EtcdError as error:
         facts.warnings.append(f"whether another controller defragments is not known: {error}")
     return facts

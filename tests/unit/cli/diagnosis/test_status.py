@@ -12,6 +12,7 @@ from typing import Any, Self
 import pytest
 
 from etcdmaint.api.object_name import ObjectName
+from etcdmaint.api.vocabulary import SizeSource
 from etcdmaint.cli.console import show, to_json_data
 from etcdmaint.cli.diagnosis.cluster_report import ClusterReport, read_forecast, survey_members
 from etcdmaint.compaction.manual import History
@@ -19,6 +20,8 @@ from etcdmaint.defrag.locking.lock import HeldLock, LockValue
 from etcdmaint.diagnosis.summary import read_error_of, summarize
 from etcdmaint.errors import EtcdError, NoLeader, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.host import Host, HostCapacity, LogVolume
+from etcdmaint.etcd.local.disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.target import Target
 from etcdmaint.etcd.types import Header, Member, MemberStatus, RangeResult
@@ -394,3 +397,39 @@ def test_a_lost_leader_comes_before_the_silent_member(capsys, monkeypatch):
     assert capsys.readouterr().out.startswith(
         "No member that answers is the leader, and reads fail."
     )
+
+
+@pytest.mark.parametrize(
+    ("log_volume", "sizes"),
+    [
+        (None, "{volumeSize: 59Gi, memorySize: 1535Mi}"),
+        (
+            LogVolume(HostCapacity(3 << 30, SizeSource.MEASURED)),
+            "{volumeSize: 3072Mi, memorySize: 1535Mi}",
+        ),
+        (LogVolume(), "{memorySize: 1535Mi}"),
+    ],
+)
+async def test_the_measured_sizes_of_this_host_are_rounded_down_and_ready_to_paste(
+    log_volume: LogVolume | None,
+    sizes: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    async def statuses(*_: object) -> dict[int, MemberStatus]:
+        return {each: said(each, db_size=1 << 30) for each in (1, 2)}
+
+    monkeypatch.setattr(Voters, "statuses", statuses)
+    disks = {2: MeasuredDisk(free_bytes=(58 << 30) - 1, wal_bytes=1 << 30)}
+    memory = HostCapacity((1536 << 20) - 1, SizeSource.MEASURED)
+    hosts = {2: Host(memory=memory, log_volume=log_volume)}
+    here = Target(
+        seeds=(),
+        volume_size=2 << 30,
+        measure_disk=lambda status: disks.get(status.header.member_id),
+        measure_host=lambda status: hosts.get(status.header.member_id),
+    )
+    show(await survey_members(Opened(Voters(None, None), target=here)), "table")
+    assert f"On this host, etcd-2 can have {sizes}." in capsys.readouterr().out
+    show(await survey_members(Opened(Voters(None, None))), "table")
+    assert "can have" not in capsys.readouterr().out

@@ -1,7 +1,10 @@
-"""Keeps the reason of a failed Job in an Event, because a rollback deletes the Job with its log."""
+"""Posts as Events what a person must learn from the chart's Job.
+
+Its log is not enough: a rollback deletes it, and nobody reads it if a GitOps tool runs a Job that succeeds.
+"""
 
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 
@@ -14,8 +17,8 @@ from etcdmaint.cli.exits import one_line
 from etcdmaint.cli.signals import run_until_signal
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
-from etcdmaint.errors import CommandFailed, EtcdmaintError, InvalidInput
-from etcdmaint.kube.client import Forbidden, NotFound
+from etcdmaint.errors import CommandFailed, EtcdmaintError, InvalidInput, KubeError
+from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.resources import ObjectRef
 
@@ -40,7 +43,23 @@ async def _post(connection: ConnectionOptions, ref: ObjectRef, error: Exception)
         with suppress(NotFound, Forbidden):
             live_object = await api.get(ref.resource, ref.namespace, ref.name)
             ref = replace(ref, uid=live_object["metadata"]["uid"])
-        events = EventSink(api, SystemClock(), instance=socket.gethostname())
-        await events.send(
-            ref, EventSeverity.WARNING, reason, one_line(f"The connect Job failed: {error}")
-        )
+        await _warn(api, ref, reason, f"The connect Job failed: {error}")
+
+
+async def post_other_defragmenters(
+    api: KubeApi, etcd_connection: Json, warnings: Iterable[str]
+) -> None:
+    """Post each warning as an Event of the stored EtcdConnection. A refused Event does not fail the Job."""
+    metadata = etcd_connection["metadata"]
+    ref = ObjectRef(ETCD_CONNECTIONS, metadata["namespace"], metadata["name"], metadata["uid"])
+    try:
+        for warning in warnings:
+            message = f"Two members could be defragmented at once: {warning}"
+            await _warn(api, ref, "OtherDefragmenter", message)
+    except KubeError as refusal:
+        console.print_note(f"warning: no Event records what else may defragment etcd: {refusal}")
+
+
+async def _warn(api: KubeApi, ref: ObjectRef, reason: str, message: str) -> None:
+    events = EventSink(api, SystemClock(), instance=socket.gethostname())
+    await events.send(ref, EventSeverity.WARNING, reason, one_line(message))
