@@ -27,6 +27,15 @@ def test_a_lost_majority_is_not_called_a_timeout(model, command):
     assert "etcd has no leader, and no answer comes from m2, m3." in said.err
 
 
+def test_defrag_names_every_member_that_is_down(model):
+    lose_majority(model)
+    said = model.run("defrag", "--all")
+    text = " ".join(said.err.split())
+    assert (said.code, "m2" in text, "No answer comes from m3 either" in text) == (3, True, True), (
+        text
+    )
+
+
 @pytest.mark.parametrize("seconds", [0, 100], ids=["from the start", "during the wait"])
 def test_compact_prints_a_lost_majority_as_its_document(model, seconds):
     model.loop.call_later(seconds, lose_majority, model)
