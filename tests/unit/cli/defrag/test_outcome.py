@@ -12,8 +12,11 @@ from etcdmaint.cli.console import show
 from etcdmaint.cli.defrag.outcome import CODES, DefragResult, print_run_advice
 from etcdmaint.defrag.notes import NoteReason, RunNote
 from etcdmaint.defrag.record import MemberRow, RunOutcome, RunResult, RunState
+from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.rule import DefragRule
+from etcdmaint.defrag.run import RunRequest
 from etcdmaint.etcd.reachability import SERVER_NAME_ADVICE
+from tests.unit.cli.defrag.terminal import run_of
 
 NOON = datetime(2026, 5, 4, 12, 0, tzinfo=UTC)
 DONE = MemberRow(
@@ -278,3 +281,25 @@ def test_a_member_that_grew_has_reclaimed_nothing(capsys) -> None:
     grown = replace(DONE, db_size_after=481 << 20, reclaimed_bytes=-(1 << 20))
     DefragResult(result(rows=(grown,))).print_for_people(wide=False)
     assert "480Mi 481Mi 0 2.5s" in " ".join(capsys.readouterr().out.split())
+
+
+@pytest.mark.parametrize("style", ["table", "wide"])
+def test_the_reason_for_a_skipped_leader_is_printed_once(
+    style: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    why = "keys would pile up"
+    request = RunRequest(name="r", uid="u", rule=DefragRule())
+    writer = RecordWriter(run_of().dependencies(request))
+    writer.resume(RunState(phase=RunPhase.RUNNING))
+    note = RunNote(NoteReason.LEADER_SKIPPED, f"The leader etcd-1 is skipped: {why}", "etcd-1")
+    writer.warn(note)
+    ended = result(
+        rows=(DONE, replace(SKIPPED, reason="ExpiringKeys", message=why)),
+        notes=writer.state.notes,
+        message=f"1 of 2 members defragmented. {note.text}",
+    )
+    show(DefragResult(ended), style)
+    print_run_advice(ended, request.rule, full=False, waited=False)
+    out, err = capsys.readouterr()
+    assert (out.count(why), err.count(why)) == (1, 0)
+    assert "warning: the leader etcd-1 was skipped" in err
