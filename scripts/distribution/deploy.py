@@ -304,7 +304,7 @@ def _wait(
         if outcome is Outcome.DONE:
             print(text)
             return
-        stays = f"Release {release} stays installed. Repeat this command when the cause is mended."
+        stays = f"Release {release} stays installed. Repeat this command when the cause is fixed."
         if outcome is Outcome.FAIL:
             raise CannotDeploy(f"{text}\n{stays}")
         if outcome is Outcome.WAIT and time.monotonic() >= deadline:

@@ -94,10 +94,10 @@ class LogRoom:
         amount = "no room for more raft log"
         if room.bytes:
             amount = f"room for {format_size(2 ** int(math.log2(room.bytes)))} more of raft log"
-        limit = f"The hosts have {amount}, so a burst of large values can put protection on hold."
+        limit = f"The hosts have {amount}, so a burst of large values can suspend protection."
         if not self._counters_at_hold:
             return replace(readiness, message=f"{readiness.message} {limit}")
-        why = "The raft log has not shrunk since protection was on hold."
+        why = "The raft log has not shrunk since protection was suspended."
         advice = "Keep the writer stopped until each member has taken a raft snapshot."
         return Condition(False, NotProtected.LONG_LOG, f"{why} {limit} {advice}")
 

@@ -71,14 +71,14 @@ _RESCUE_OFF = Condition(False, NotProtected.RESCUE_OFF, "Not rescued: the rescue
 _NO_TICKETS = Condition(
     False,
     NotProtected.NO_TICKETS,
-    "Not rescued: etcd has no tickets for an automatic rescue, and none can be written while it is full. "
-    "Run `etcdmaint rescue`.",
+    "Not rescued: the lock keys that an automatic rescue needs are missing, and a full etcd cannot store "
+    "them. Run `etcdmaint rescue`.",
 )
 _TICKETS_SPENT = Condition(
     False,
     NotProtected.NO_TICKETS,
-    "Not rescued: earlier attempts have failed, and no tickets are left for another. Read why in the log "
-    "of each replica. Then run `etcdmaint rescue`.",
+    "Not rescued: earlier attempts have failed, and no lock keys are left for another. Read why in the "
+    "log of each replica. Then run `etcdmaint rescue`.",
 )
 
 
@@ -216,7 +216,7 @@ class Outage:
         lock_key_owner = blocking_lock_value(lock, self._deps.leadership.holder, "")
         if lock_key_owner or ticket_holder:
             who = format_holder(lock_key_owner.holder) if lock_key_owner else ticket_holder
-            self.say(f"waiting: the cluster is held by {who}")
+            self.say(f"waiting: the cluster's lock is held by {who}")
             return None
         outcome = await self._attempt(cluster, member, sample, tickets)
         has_taken_lock = self._tickets.times_taken != times_taken_before

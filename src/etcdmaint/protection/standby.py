@@ -42,7 +42,7 @@ _LONGEST_COMPACTION_SECONDS = 3600.0
 _NO_ROOM = Condition(
     False,
     NotProtected.NO_TICKETS,
-    "etcd's file is at its quota, so writing the tickets for an automatic rescue would raise NOSPACE. "
+    "etcd's file is at its quota, so writing the lock keys for an automatic rescue would raise NOSPACE. "
     "Run `etcdmaint defrag`.",
 )
 

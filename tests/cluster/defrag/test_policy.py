@@ -117,7 +117,7 @@ def test_an_etcd_with_much_to_give_back_is_defragmented_at_once_and_then_left_al
     measured = count_of(operator, "Status")
     until(lambda: count_of(operator, "Status") >= measured + 3, "it is measured again", 60)
     until(
-        lambda: "rests until" in condition(policy(plane, namespace), "Active")["message"],
+        lambda: "cools down until" in condition(policy(plane, namespace), "Active")["message"],
         "it says that it rests",
     )
     assert len(runs(plane, namespace)) == 1

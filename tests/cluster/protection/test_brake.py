@@ -450,7 +450,7 @@ def test_updates_are_refused_if_the_crd_would_make_it_a_brake_on_new_objects(sce
 
 
 @pytest.mark.parametrize(
-    ("manager", "note"), [("kubectl-edit", "would mend the cause"), ("manager", "add --namespace")]
+    ("manager", "note"), [("kubectl-edit", "would fix the cause"), ("manager", "add --namespace")]
 )
 def test_a_brake_on_the_updates_of_many_clients_says_so(brake, manager, note):
     assert note in brake("configmaps", f"--manager={manager}", "--updates", "--dry-run").err

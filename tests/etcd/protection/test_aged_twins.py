@@ -92,7 +92,7 @@ def test_a_persons_rescue_ends_a_hold_also_if_protection_is_gone(tmp_path, stack
     assert (bool(said.code), cluster.members[0].defrag_count()) == (True, 0)
     said = etcdmaint("rescue", "--yes", endpoints(cluster))
     assert (said.code, is_full(cluster)) == (0, False)
-    assert "Quota protection has left etcd full" in " ".join(said.err.split())
+    assert "Quota protection is suspended" in " ".join(said.err.split())
     assert not asyncio.run(is_held(holds=False))
 
 

@@ -157,7 +157,7 @@ def test_a_rescue_that_stopped_after_its_compaction_is_finished(etcd_cluster_fac
     gateway.delete(take)
     gateway.compact(read_key(cluster.members[0]).head)
     with protect(cluster) as second:
-        wait_said(second, "waiting: the cluster is held by a rescue")
+        wait_said(second, "waiting: the cluster's lock is held by a rescue")
         gateway.delete(release)
         second.wait_until(lambda: re.search("Rescued:|live data", second.log_text()), "ends", 120)
     assert not is_full(cluster)

@@ -51,10 +51,10 @@ def dry_and_real(scene, **request):
 @pytest.mark.parametrize(
     ("prepare", "asked", "words"),
     [
-        (locked, {}, "could not begin now: the cluster is held by ann@far"),
-        (ticket_held, {}, "could not begin now: the cluster is held by a rescue"),
+        (locked, {}, "could not begin now: the cluster's lock is held by ann@far"),
+        (ticket_held, {}, "could not begin now: the cluster's lock is held by a rescue"),
         (left_to_a_person, {}, "Stop the client that fills etcd, and run `etcdmaint rescue`"),
-        (few_tickets, {"unattended": True}, "last tickets are left"),
+        (few_tickets, {"unattended": True}, "last lock keys are left"),
         (target(volume_size=650 * MIB), {}, "and then fail: member m1"),
         (target(max_turn=1.0), {}, "and then fail: member m1"),
     ],

@@ -1022,7 +1022,7 @@ class TestTheTimeThatATurnMayTake:
         result = self.run_of_a_rescue(world, dry_run=dry_run)
         assert {row.reason for row in result.state.rows}.isdisjoint({"TurnTooLong"})
         assert (result.ending, world.nospace) == (RunOutcome.DONE, dry_run)
-        risk = "may be blocked for longer than the liveness probe of Pod kube-system/etcd-m1 allows"
+        risk = "may stall for longer than the liveness probe of Pod kube-system/etcd-m1 allows"
         assert sum(risk in note for note in result.state.note_texts) == dry_run
 
     @pytest.mark.parametrize(("seconds", "asked"), [(9.0, 2), (13.0, 1)])

@@ -32,8 +32,8 @@ def test_replicas_tell_one_story_in_whatever_order_they_write():
     for order in permutations(accounts):
         (story,) = reduce(add_incident, order * 2, ())
         assert describe_incident(story) == (
-            "etcd refused writes (NOSPACE) for at least 21s. Rescued: disarmed NOSPACE. Members were "
-            "blocked for 3.5s in all. 97 % of the latest bytes were configmaps in namespace shop, "
+            "etcd refused writes (NOSPACE) for at least 21s. Rescued: disarmed NOSPACE. Members "
+            "stalled for 3.5s in all. 97 % of the latest bytes were configmaps in namespace shop, "
             "written by syncer."
         )
 

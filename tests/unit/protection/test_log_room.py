@@ -65,7 +65,7 @@ async def test_the_room_is_named_if_it_is_too_small_for_a_burst_and_its_rescue(
     monkeypatch, heap, room, said
 ):
     host = Host(monkeypatch)
-    limit = f" The hosts have {said}, so a burst of large values can put protection on hold."
+    limit = f" The hosts have {said}, so a burst of large values can suspend protection."
     assert await host.step(heap) == Condition(True, "Protected", ON + (limit if said else ""))
     metrics.PROTECTION_LOG_ROOM.samples.clear()
     show_protection(host.protector, host.protector.condition, "a", "etcd", "EtcdConnection")

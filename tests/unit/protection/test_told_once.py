@@ -45,7 +45,7 @@ async def test_the_rescuer_has_time_to_report_before_the_refusal_is_told(refused
     await refused.step(FULL, overtaken=seen_at_work)
     assert [await refused.step(HEALED) for _ in range(2)] == [None, None]
     assert await refused.step(HEALED) == (
-        "Another client ended the outage. Before that, the automatic rescue had said: "
+        "etcd was rescued by hand or by another tool. Before that, the automatic rescue had said: "
         '"member etcd-2 does not answer."'
     )
     (ours,) = refused.protector.incidents

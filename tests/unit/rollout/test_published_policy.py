@@ -221,6 +221,7 @@ def test_the_refusal_says_what_is_there_what_is_needed_and_where() -> None:
     refusal = why_server_cannot_load(spec, version)
     assert refusal is not None
     for words in (
+        "this policy needs Kubernetes 1.38, but",
         "v1.37.2, minimum compatibility version 1.36",
         "spec.resources[1].algorithm compresses",
         "--min-compatibility-version=1.38",

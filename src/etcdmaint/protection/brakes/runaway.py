@@ -123,7 +123,7 @@ def why_brake_is_due(pressure: QuotaPressure, written_bytes_per_second: float) -
         and seconds_left < pressure.regular_interval
         and not pressure.can_wait_for_regular_round(rate)
     ):
-        return "etcd was nearly full, and protection was on hold."
+        return "etcd was nearly full, and protection was suspended."
     if seconds_left < _LAST_SECONDS:
         return "etcd could have been full within five seconds."
     if pressure.keeps_least_history and seconds_left < pressure.min_history:

@@ -80,7 +80,7 @@ def test_a_policy_says_that_its_run_waits_for_a_place(scene, room):
 
 
 def test_a_policy_with_nothing_due_says_nothing_of_places():
-    assert "place" not in decided(samples=(), has_free_slot=False).conditions["Active"].message
+    assert "concurrent" not in decided(samples=(), has_free_slot=False).conditions["Active"].message
 
 
 FAILED = last(RunCause.SCHEDULE, "Failed") | {"failures": 1}

@@ -45,7 +45,7 @@ def row(**fields):
 DONE = row(outcome="Defragmented", finishedAt=format_time(START + timedelta(minutes=2)))
 SKIPPED = row(outcome="Skipped", reason="ExpiringKeys", dbSizeBefore=1000 * MIB)
 TIMED = {
-    "The policy rests until": DONE,
+    "The policy cools down until": DONE,
     "The leader triggers no run until": SKIPPED,
     "No run is made until": failure("NoDiskSpace"),
 }
@@ -68,7 +68,7 @@ def test_the_run_comes_at_the_time_that_the_message_names(words):
 
 
 @pytest.mark.parametrize(
-    ("interval", "words"), [(3600, "The policy rests"), (200, "No run is made")]
+    ("interval", "words"), [(3600, "The policy cools down"), (200, "No run is made")]
 )
 def test_of_two_waits_the_one_that_ends_last_is_named(interval, words):
     world = after_a_run(
@@ -108,7 +108,7 @@ def test_a_rest_is_named_before_a_share_is_exceeded_again():
     world.result = DONE
     look(world, 2, **SPARSE)
     look(world, 7, **DENSE)
-    assert world.message().startswith("The policy rests until 2026-10-01 01:02:00 UTC")
+    assert world.message().startswith("The policy cools down until 2026-10-01 01:02:00 UTC")
     writes = world.writes
     look(world, 3, **SPARSE)
     assert (len(world.made), world.writes) == (1, writes)
@@ -127,7 +127,7 @@ def test_a_night_with_its_run_costs_two_writes_and_one_for_the_end_of_a_rest(whe
 
 
 STATES = {
-    "waits for a place until other runs end": ({"room": False}, SPARSE),
+    "waits until other runs end": ({"room": False}, SPARSE),
     "waits until another EtcdDefrag for this etcd ends": ({"busy": True}, SPARSE),
     "until etcd is reachable and healthy again": ({}, SPARSE | {"healthy": False}),
     "too little to reclaim": ({}, {"db": 1900, "used": 1890}),
@@ -168,7 +168,7 @@ def test_an_overdue_measurement_is_named_beside_the_schedule():
     [
         ("WriteBurst", "burst of writes ends"),
         ("NoRoomForWrites", "has room"),
-        ("ProtectionHolds", "stops the writer"),
+        ("ProtectionHolds", "stop the writer"),
         ("Paused", "pause is lifted"),
         ("ReadingFile", "has not ended"),
     ],

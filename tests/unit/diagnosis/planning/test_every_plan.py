@@ -547,7 +547,7 @@ def a_volume_that_ends_first_is_enlarged(case):
 
 def a_hold_is_ended_by_a_person(case):
     if case.facts.protection_is_on_hold:
-        yield "left etcd to a person" in case.space.summary
+        yield "Quota protection is suspended" in case.space.summary
         yield does(case.shown[0], StepEffect.STOPS_WRITER) and not case.shown[0].command
         yield bool(case.running(AdvisedCommand.RESCUE)) or case.is_blocked
         yield not case.doing(StepEffect.WAITS) and "Check that it runs" not in str(case.steps)
