@@ -55,7 +55,7 @@ def _embedded() -> Iterator[tuple[str, str]]:
     alerts = textwrap.indent(alerts_of_an_operator(), " " * 2)
     yield "files/alerts.yaml", alerts
     alerts = alerts.replace("runbook: docs/", "runbook_url: https://docs.example/")
-    alerts = re.sub(r"\(cluster\b", "(k8s_cluster", alerts)
+    alerts = re.sub(r"(?<=[({.])cluster\b", "k8s_cluster", alerts)
     yield "files/alerts.yaml, by k8s_cluster and with URLs below https://docs.example/", alerts
 
 

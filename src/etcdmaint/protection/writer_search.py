@@ -41,14 +41,19 @@ class WriterSearch:
         """Whether the last search is over a minute ago."""
         return self._clock.monotonic() - self._searched_at > _REST_SECONDS
 
+    @property
+    def recent_cause(self) -> IncidentCause | None:
+        """The `cause`, unless it is that of an earlier burst."""
+        is_recent = self._clock.monotonic() - self._found_at <= SERIES_GAP.total_seconds()
+        return self.cause if is_recent else None
+
     def note_compaction(self) -> None:
         """Keep the cause valid, because a series of early compactions has one cause."""
         self._found_at = self._clock.monotonic()
 
     async def search(self, member: MemberClient, prefix: str) -> IncidentCause | None:
         """Update and return `cause`."""
-        is_recent = self._clock.monotonic() - self._found_at <= SERIES_GAP.total_seconds()
-        earlier = self.cause if is_recent else None
+        earlier = self.recent_cause
         self.cause = await self._find_cause(member, prefix, self._live_bytes(), earlier)
         self._searched_at = self._clock.monotonic()
         if self.cause is not earlier:

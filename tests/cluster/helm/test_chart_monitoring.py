@@ -105,6 +105,8 @@ def test_alerts_can_keep_another_label_than_cluster(tmp_path):
     text = " ".join(each["expr"] for group in rule["spec"]["groups"] for each in group["rules"])
     assert set(re.findall(r"\b(?:by|on) \((\w*)", text)) == {"site"}
     assert "etcdmaint_cluster_alarm" in text
+    description = rule["spec"]["groups"][0]["rules"][0]["annotations"]["description"]
+    assert re.findall(r"\{(\w+)=%q.*?\$labels.(\w+)", description) == [("site", "site")] * 2
 
 
 def job_of(folder, value):

@@ -86,7 +86,7 @@ def test_a_members_sizes_are_told_by_cluster_and_hex_id(world: World) -> None:
         assert value("member_db_size_in_use_bytes", **MEMBER) == 100
         assert value("member_quota_bytes", **MEMBER) == 2 << 30
         assert value("member_volume_usage_ratio", **MEMBER) == 0.5
-        assert value("member_reachable", **MEMBER) == 1
+        assert value("member_reachable", **MEMBER, member="") == 1
         assert value("cluster_reachable", **LABELS) == 1
         assert value("cluster_healthy", **LABELS) == 1
 
@@ -97,7 +97,7 @@ def test_what_is_not_known_has_no_series_rather_than_a_zero(world: World) -> Non
     with shown(world.connections.show_metrics) as value:
         assert value("member_db_size_bytes", **MEMBER) is None
         assert value("member_quota_bytes", **MEMBER) is None
-        assert value("member_reachable", **MEMBER) == 0
+        assert value("member_reachable", **MEMBER, member="") == 0
         assert value("cluster_healthy", **LABELS) is None
         assert value("cluster_reachable", **LABELS) == 0
         assert value("cluster_alarm", **LABELS, alarm="NOSPACE") is None

@@ -24,8 +24,8 @@ tests:
       exp_annotations:
         summary: etcd a/etcd is full and takes no writes.
         description: &rescue >-
-          The NOSPACE alarm is armed. Unless quota protection heals it within minutes, run `etcdmaint rescue`
-          on a member's host as root.
+          `etcdmaint diagnose` names the writer. Unless automatic recovery clears NOSPACE within minutes, run
+          `etcdmaint diagnose` on a member's host as root, and follow its plan.
         runbook: docs/runbooks/NoSpaceAlarm.md
     - &own
       exp_labels: {severity: critical, namespace: a, name: own, kind: EtcdConnection}
@@ -593,7 +593,8 @@ tests:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
         summary: etcd a/etcd reaches its quota within minutes at this pace.
-        description: Run `etcdmaint diagnose` to see who writes.
+        description: >-
+          `etcdmaint diagnose` names the writer. Stop the writer, or slow it down.
         runbook: docs/runbooks/QuotaProtection.md
 
 - name: Protection acts all the time on one etcd, and once on another
@@ -611,7 +612,8 @@ tests:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
         summary: Quota protection keeps having to act on etcd a/etcd.
-        description: A client writes more than regular compaction removes. The last incidents name it.
+        description: >-
+          `etcdmaint diagnose` names the writer. Stop the writer, or slow it down. It writes more than regular compaction removes.
         runbook: docs/runbooks/QuotaProtection.md
 
 - name: Ended brakes pile up in one release, whose new leader counts them after five minutes
@@ -650,7 +652,8 @@ tests:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
         summary: Quota protection keeps having to act on etcd a/etcd.
-        description: A client writes more than regular compaction removes. The last incidents name it.
+        description: >-
+          `etcdmaint diagnose` names the writer. Stop the writer, or slow it down. It writes more than regular compaction removes.
         runbook: docs/runbooks/QuotaProtection.md
 
 - name: Reports flood one etcd until they are braked, and other keys flood another
@@ -687,7 +690,8 @@ tests:
     - exp_labels: {severity: critical, namespace: a, name: own, kind: EtcdConnection, resource: reports.example.com, object_namespace: scanner}
       exp_annotations:
         summary: etcdmaint denies new reports.example.com in namespace scanner, because they were filling etcd.
-        description: Stop the writer, delete its objects, and lift the brake. `etcdmaint brake` lists the brakes.
+        description: >-
+          Stop the writer first. Then delete its objects, and lift the brake. `etcdmaint brake` lists the brakes.
         runbook: docs/runbooks/Flood.md
   - {alertname: EtcdBrakeInForce, eval_time: 40m}
 
@@ -703,7 +707,9 @@ tests:
     - exp_labels: {severity: critical, namespace: a, name: own, kind: EtcdConnection, resource: configmaps, object_namespace: shop, manager: price-sync, operation: Update}
       exp_annotations:
         summary: etcdmaint denies price-sync its updates of configmaps in namespace shop, because they were filling etcd.
-        description: Mend or stop price-sync, and lift the brake. `etcdmaint brake` lists the brakes.
+        description: >-
+          Fix or stop price-sync first. Other clients can still write. Then allow its updates again with
+          `etcdmaint brake configmaps --lift --updates`.
         runbook: docs/runbooks/Flood.md
 
 - name: One of two replicas holds for some minutes
@@ -720,10 +726,11 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
-        summary: A client fills etcd a/etcd, and quota protection has stopped making room.
+        summary: A client fills etcd a/etcd, and quota protection is suspended.
         description: >-
-          Its writes would fill a member's disk or memory. Stop the client first: the log of etcdmaint names it.
-          Then run `etcdmaint rescue` if etcd is full.
+          `etcdmaint diagnose` names the writer. Stop the writer now, or etcd takes no writes within minutes.
+          Nothing makes room automatically, because more writes could exhaust a member's disk or memory.
+          If etcd is full by then, run `etcdmaint rescue` afterwards.
         runbook: docs/runbooks/QuotaProtection.md
   - {alertname: EtcdProtectionHolds, eval_time: 40m}
 
@@ -789,15 +796,16 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
-        summary: etcd a/etcd was full, and quota protection has rescued it.
-        description: &rescued It refused writes meanwhile. It can fill again until the cause is removed.
+        summary: etcd a/etcd was full, and has been recovered automatically.
+        description: &rescued >-
+          `etcdmaint diagnose` names the writer. Stop the writer, or etcd can fill again. It refused writes while it was full.
         runbook: docs/runbooks/QuotaProtection.md
   - alertname: EtcdWasRescued
     eval_time: 40m
     exp_alerts:
     - exp_labels: {severity: warning, namespace: a, name: other, kind: EtcdConnection}
       exp_annotations:
-        summary: etcd a/other was full, and quota protection has rescued it.
+        summary: etcd a/other was full, and has been recovered automatically.
         description: *rescued
         runbook: docs/runbooks/QuotaProtection.md
   - {alertname: EtcdWasRescued, eval_time: 50m}
@@ -947,7 +955,9 @@ tests:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
         summary: etcdmaint cannot reach every member of etcd a/etcd.
-        description: Nothing is defragmented or rescued meanwhile. The condition Reachable says why.
+        description: >-
+          First check that the members' hosts and etcd processes run. `kubectl describe ec -n a etcd` has the error.
+          Nothing is defragmented or recovered automatically meanwhile.
         runbook: docs/runbooks/QuotaProtection.md
 
 - name: One replica is replaced, and then none is left

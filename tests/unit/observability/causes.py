@@ -7,7 +7,7 @@ from datetime import timedelta
 from unittest.mock import AsyncMock, Mock, patch
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.custom_resources.brake import Brake, BrakeScope
+from etcdmaint.api.custom_resources.brake import Brake, BrakeOperation, BrakeScope
 from etcdmaint.api.custom_resources.protection import Incident, IncidentType
 from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.compression.gateway_policy import GatewayRecord
@@ -101,9 +101,9 @@ def flooded(source):
     return lambda it: setattr(it.store.flood_watch, "flood", Flood(source, 1.0, GIB - 600, GIB))
 
 
-def braked(it):
+def braked(it, operation=BrakeOperation.CREATE):
     """A person's brake for the same objects lasts longer."""
-    scope = BrakeScope("jobs.batch", "shop", "jane", "helm")
+    scope = BrakeScope("jobs.batch", "shop", "jane", "helm", operation)
     it.store.brakes.brakes = [
         Brake("a", scope, NOW + timedelta(hours=1), automatic=True),
         Brake("b", scope, NOW + timedelta(hours=2)),
@@ -318,7 +318,11 @@ CAUSES = {
                 'brake_end_timestamp_seconds{automatic="true", resource="jobs.batch", '
                 'object_namespace="shop", user="jane", manager="helm"}': WELL_FOR + 3600
             },
-        )
+        ),
+        "on updates": Cause(
+            lambda it: braked(it, BrakeOperation.UPDATE),
+            {'brake_end_timestamp_seconds{automatic="true", operation="Update"}': WELL_FOR + 3600},
+        ),
     },
     "EtcdEndedBrakesPileUp": {"five": Cause(brakes_end, {"ended_brakes": 5}, HOUR)},
     "EtcdProtectionKeepsActing": {
@@ -335,6 +339,11 @@ CAUSES = {
         if each is not NotProtected.PAUSED
     }
     | {
+        "a full disk, without a hold": Cause(
+            protection(False, "NoDiskSpace"),
+            {READY % "NoDiskSpace": 0, "quota_protection_holds": 0},
+            2,
+        ),
         "no majority": Cause(
             loses_members(2),
             {

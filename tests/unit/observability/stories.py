@@ -32,13 +32,7 @@ def labelled(scrape, **more):
 def firing(folder, story, end, *, since=0, only=None, every=_SCRAPE, rules=RULES):
     """The alerts that fire at some time from minute `since` to `end`, each with its label `cluster` if any."""
     rules = [each for each in rules if only is None or each["alert"] in only]
-    read = set(re.findall(r"\w+", " ".join(each["expr"] for each in rules)))
-    pages = [_with_a_job(story(minute)) for minute in range(0, end + 1, _SCRAPE)]
-    series = []
-    for key in sorted(set().union(*pages)):
-        if key[0] in read:
-            labels = ",".join(f'{label}="{value}"' for label, value in key[1])
-            series.append({"series": f"{key[0]}{{{labels}}}", "values": _values(pages, key)})
+    series = input_series(map(story, range(0, end + 1, _SCRAPE)), rules)
     window = f'last_over_time(ALERTS{{alertstate="firing"}}[{end - since + 1}m])'
     asked = {"expr": f"count by (alertname, cluster) ({window})", "eval_time": f"{end}m"}
     test = {"interval": f"{_SCRAPE}m", "input_series": series, "promql_expr_test": [asked]}
@@ -52,6 +46,18 @@ def firing(folder, story, end, *, since=0, only=None, every=_SCRAPE, rules=RULES
     found = re.findall(r'\{alertname="(\w+)"(?:, cluster="(\w+)")?\}', said)
     assert bool(found) == bool(done.returncode), said
     return {" ".join(each).strip() for each in found}
+
+
+def input_series(scrapes, rules):
+    """The series of these scrapes that the rules read, as promtool takes them."""
+    read = set(re.findall(r"\w+", json.dumps(rules)))
+    pages = [_with_a_job(each) for each in scrapes]
+    series = []
+    for key in sorted(set().union(*pages)):
+        if key[0] in read:
+            labels = ",".join(f'{label}="{value}"' for label, value in key[1])
+            series.append({"series": f"{key[0]}{{{labels}}}", "values": _values(pages, key)})
+    return series
 
 
 def _with_a_job(scrape):

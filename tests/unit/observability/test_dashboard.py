@@ -69,6 +69,7 @@ def test_an_outage_without_a_rescue_is_marked_and_another_applications_keys_are_
     protector = SimpleNamespace(
         is_on_hold_near_quota=False,
         log_room_bytes=None,
+        top_writer=None,
         acted_at={},
         incidents=(outage(100), outage(900)),
     )

@@ -11,6 +11,7 @@ from tests.unit.observability.promtool import promtool
 
 ETCD = 'namespace="a", name="etcd", kind="EtcdConnection"'
 ALARM = f'etcdmaint_cluster_alarm{{{ETCD}, alarm="NOSPACE"}}'
+BRAKE = f'etcdmaint_brake_end_timestamp_seconds{{{ETCD}, automatic="true"}}'
 # The leader is lost in minute 61, and the next one leads from minute 65.
 FAILOVER = {
     'leader_election_master_status{instance="1"}': "1x60 stale",
@@ -22,6 +23,9 @@ UNINSTALL = {name: values for name, values in FAILOVER.items() if '"1"' in name}
 ABOUT_ABSENCE = {"EtcdmaintAbsent", "EtcdmaintDoesNotLead", "EtcdCompressedValuesUnwatched"}
 WITH_A_WINDOW = {
     "EtcdNoSpace",
+    "EtcdBrakeInForce",
+    "EtcdProtectionHolds",
+    "EtcdFullInMinutes",
     "EtcdWasRescued",
     "EtcdEndedBrakesPileUp",
     "EtcdGatewayValueDamaged",
@@ -70,6 +74,29 @@ def test_an_alert_fires_once_whether_its_cause_lasts_or_is_deleted(
     lasts = {series: f"{value}+0x60 stale _x4 {value}+0x60"}
     check(tmp_path, alert, FAILOVER | lasts, range(delay, 120))
     check(tmp_path, alert, FAILOVER | {series: f"{value}+0x19 stale"}, range(delay, 20 + kept))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("alert", "series", "value"),
+    [
+        ("EtcdProtectionHolds", f"etcdmaint_quota_protection_holds{{{ETCD}}}", 1),
+        ("EtcdBrakeInForce", BRAKE, 9000),
+    ],
+)
+def test_an_alert_that_can_yield_bridges_the_gap_too(tmp_path, alert, series, value):
+    """No step is at the edge of a window, which Prometheus 2 and 3 treat differently."""
+    values = f"{value}x3 stale _ {value}x3 stale"
+    check(tmp_path, alert, {series: values}, range(13), end=20, step=3)
+
+
+@pytest.mark.slow
+def test_a_fast_writer_warns_once_through_a_failover(tmp_path):
+    series = {
+        f"etcdmaint_member_db_size_in_use_bytes{{{ETCD}}}": "700+100x2 stale _x4 700+100x2 0x20",
+        f"etcdmaint_member_quota_bytes{{{ETCD}}}": "1000x2 stale _x4 1000x25",
+    }
+    check(tmp_path, "EtcdFullInMinutes", series, range(1, 21), end=25)
 
 
 @pytest.mark.slow

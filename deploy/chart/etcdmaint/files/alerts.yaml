@@ -1,8 +1,13 @@
 # Alerts for etcd, from the metrics of etcdmaint. Each fires only where a person can do something about it.
 # Load this file into Prometheus (rule_files) as it is; the chart makes a PrometheusRule of it.
-# Every `by` and `on` starts with `cluster`, the label that tells Kubernetes clusters apart in a central Prometheus.
+# Every `by` and `on`, and each selector in an annotation, starts with `cluster`.
+# That label tells Kubernetes clusters apart in a central Prometheus.
 # It needs Prometheus 2.42. Most series come from the leading replica, and are absent for minutes when that is lost:
 # `keep_firing_for` bridges the gap.
+# One cause pages once: an alert yields to a worse one, which it reads from ALERTS. So it yields only to one that is
+# installed and firing. The worse one stands first, and is evaluated first. `keep_firing_for` would delay the yielding,
+# so such an alert bridges the gap by reading its own series in ALERTS.
+# Annotations query the writer. As a label, it would make a second alert when it becomes known.
 # A group has at most 20 rules, which is Mimir's default limit. tests/bench/bench_alerts.py measures their cost.
 groups:
 - name: etcdmaint
@@ -39,19 +44,63 @@ groups:
     annotations:
       summary: etcd {{ $labels.namespace }}/{{ $labels.name }} is full and takes no writes.
       description: >-
-        The NOSPACE alarm is armed. Unless quota protection heals it within minutes, run `etcdmaint rescue`
-        on a member's host as root.
+        {{ range printf `topk(1, etcdmaint_top_writer_ratio{cluster=%q, namespace=%q, name=%q, kind=%q})`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query }}The writer is {{ or .Labels.writer "an unknown client" }},
+        which writes {{ .Labels.resource }}{{ with .Labels.object_namespace }} in namespace {{ . }}{{ end }}.
+        {{- else }}`etcdmaint diagnose` names the writer.{{ end }}
+        {{ if printf `etcdmaint_quota_protection_holds{cluster=%q, namespace=%q, name=%q, kind=%q} == 1`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query }}Stop the writer first: automatic recovery is
+        suspended, because more writes could exhaust a member's disk or memory. Only then run `etcdmaint rescue` on a member's
+        host as root. If `kubectl scale` fails too, the runbook has another way to stop a client.
+        {{- else }}Unless automatic recovery clears NOSPACE within minutes, run `etcdmaint diagnose` on a member's host as root,
+        and follow its plan.{{ end }}
       runbook: docs/runbooks/NoSpaceAlarm.md
-  - alert: EtcdProtectionHolds
-    expr: max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_holds) == 1
-    keep_firing_for: 10m
+  - alert: EtcdBrakeInForce
+    expr: |-
+      max by (cluster, namespace, name, kind, resource, object_namespace, user, manager, operation) (
+        etcdmaint_brake_end_timestamp_seconds{automatic="true"} > time()
+        or last_over_time(etcdmaint_brake_end_timestamp_seconds{automatic="true"}[10m]) > time() - 600
+        and on (cluster, namespace, name, kind, resource, object_namespace, user, manager, operation)
+          ALERTS{alertname="EtcdBrakeInForce"}
+        unless on (cluster, namespace, name, kind) ALERTS{alertname="EtcdProtectionHolds", alertstate="firing"}
+      )
+      unless on (cluster, namespace, name, kind) ALERTS{alertname="EtcdNoSpace", alertstate="firing"}
     labels:
       severity: critical
     annotations:
-      summary: A client fills etcd {{ $labels.namespace }}/{{ $labels.name }}, and quota protection has stopped making room.
+      summary: >-
+        etcdmaint denies {{ if $labels.operation }}{{ $labels.manager }} its updates of{{ else }}new{{ end }}
+        {{ $labels.resource }}{{ with $labels.object_namespace }} in namespace {{ . }}{{ end }}
+        {{- if not $labels.operation }}{{ with or $labels.user $labels.manager }} from {{ . }}{{ end }}{{ end }},
+        because they were filling etcd.
       description: >-
-        Its writes would fill a member's disk or memory. Stop the client first: the log of etcdmaint names it.
-        Then run `etcdmaint rescue` if etcd is full.
+        {{ if $labels.operation }}Fix or stop {{ $labels.manager }} first. Other clients can still write. Then allow its updates again with
+        `etcdmaint brake {{ $labels.resource }} --lift --updates`.
+        {{- else }}Stop {{ or $labels.user $labels.manager "the writer" }} first. Then delete its objects, and lift the brake.
+        `etcdmaint brake` lists the brakes.{{ end }}
+      runbook: docs/runbooks/Flood.md
+  - alert: EtcdProtectionHolds
+    # The measured pace needs minutes to follow a new brake. A hold that outlasts them is one that the brake does not end.
+    expr: |-
+      max by (cluster, namespace, name, kind) (
+        etcdmaint_quota_protection_holds == 1
+        or max_over_time(etcdmaint_quota_protection_holds[10m]) == 1
+        and on (cluster, namespace, name, kind) ALERTS{alertname="EtcdProtectionHolds"}
+      )
+      unless on (cluster, namespace, name, kind) ALERTS{alertname="EtcdNoSpace", alertstate="firing"}
+      unless on (cluster, namespace, name, kind) (
+        ALERTS{alertname="EtcdBrakeInForce", alertstate="firing"} unless ALERTS{alertname="EtcdBrakeInForce"} offset 3m)
+    labels:
+      severity: critical
+    annotations:
+      summary: A client fills etcd {{ $labels.namespace }}/{{ $labels.name }}, and quota protection is suspended.
+      description: >-
+        {{ range printf `topk(1, etcdmaint_top_writer_ratio{cluster=%q, namespace=%q, name=%q, kind=%q})`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query }}The writer is {{ or .Labels.writer "an unknown client" }},
+        which writes {{ .Labels.resource }}{{ with .Labels.object_namespace }} in namespace {{ . }}{{ end }}.
+        {{- else }}`etcdmaint diagnose` names the writer.{{ end }}
+        Stop the writer now, or etcd takes no writes within minutes. Nothing makes room automatically, because more writes
+        could exhaust a member's disk or memory. If etcd is full by then, run `etcdmaint rescue` afterwards.
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdWasRescued
     # Most outages end between two scrapes, so EtcdNoSpace does not see them.
@@ -60,24 +109,42 @@ groups:
         abs(time() - last_over_time(etcdmaint_quota_protection_last_action_timestamp_seconds{type="NoSpace"}[15m]))
         or abs(time() - last_over_time(etcdmaint_quota_protection_last_rescue_timestamp_seconds[15m]))
       ) < 15 * 60
+      unless on (cluster, namespace, name, kind) ALERTS{alertname="EtcdNoSpace", alertstate="firing"}
     labels:
       severity: warning
     annotations:
-      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} was full, and quota protection has rescued it.
-      description: It refused writes meanwhile. It can fill again until the cause is removed.
+      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} was full, and has been recovered automatically.
+      description: >-
+        {{ range printf `topk(1, last_over_time(etcdmaint_top_writer_ratio{cluster=%q, namespace=%q, name=%q, kind=%q}[15m]))`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query }}The writer is {{ or .Labels.writer "an unknown client" }},
+        which writes {{ .Labels.resource }}{{ with .Labels.object_namespace }} in namespace {{ . }}{{ end }}.
+        {{- else }}`etcdmaint diagnose` names the writer.{{ end }}
+        Stop the writer, or etcd can fill again. It refused writes while it was full.
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdFullInMinutes
     expr: |-
       max by (cluster, namespace, name, kind) (
         etcdmaint_member_db_size_in_use_bytes > 0.7 * etcdmaint_member_quota_bytes
         and predict_linear(etcdmaint_member_db_size_in_use_bytes[2m], 300) > etcdmaint_member_quota_bytes
+        or last_over_time((
+          etcdmaint_member_db_size_in_use_bytes > 0.7 * etcdmaint_member_quota_bytes
+          and predict_linear(etcdmaint_member_db_size_in_use_bytes[2m], 300) > etcdmaint_member_quota_bytes
+        )[10m:20s])
+        and on (cluster, namespace, name, kind) ALERTS{alertname="EtcdFullInMinutes"}
       )
-    keep_firing_for: 10m
+      unless on (cluster, namespace, name, kind) ALERTS{alertname=~"EtcdNoSpace|EtcdProtectionHolds", alertstate="firing"}
+      unless on (cluster, namespace, name, kind) (
+        ALERTS{alertname="EtcdBrakeInForce", alertstate="firing"} unless ALERTS{alertname="EtcdBrakeInForce"} offset 3m)
     labels:
       severity: warning
     annotations:
       summary: etcd {{ $labels.namespace }}/{{ $labels.name }} reaches its quota within minutes at this pace.
-      description: Run `etcdmaint diagnose` to see who writes.
+      description: >-
+        {{ range printf `topk(1, etcdmaint_top_writer_ratio{cluster=%q, namespace=%q, name=%q, kind=%q})`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query }}The writer is {{ or .Labels.writer "an unknown client" }},
+        which writes {{ .Labels.resource }}{{ with .Labels.object_namespace }} in namespace {{ . }}{{ end }}.
+        {{- else }}`etcdmaint diagnose` names the writer.{{ end }}
+        Stop the writer, or slow it down.
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdVolumeNearlyFull
     # A volume that stays between 80 and 90 % gets EtcdCheckFailing.
@@ -111,27 +178,12 @@ groups:
         {{- with $labels.object_namespace }} --namespace={{ . }}{{ end }}
         {{- if or (match "^(configmaps|events|secrets)$" .) (not $labels.object_namespace) }} --user=USER{{ end }}`{{ end }}.
       runbook: docs/runbooks/Flood.md
-  - alert: EtcdBrakeInForce
-    expr: |-
-      max by (cluster, namespace, name, kind, resource, object_namespace, user, manager, operation) (
-        etcdmaint_brake_end_timestamp_seconds{automatic="true"}) > time()
-    keep_firing_for: 10m
-    labels:
-      severity: critical
-    annotations:
-      summary: >-
-        etcdmaint denies {{ if $labels.operation }}{{ $labels.manager }} its updates of{{ else }}new{{ end }}
-        {{ $labels.resource }}{{ with $labels.object_namespace }} in namespace {{ . }}{{ end }},
-        because they were filling etcd.
-      description: >-
-        {{ if $labels.operation }}Mend or stop {{ $labels.manager }},{{ else }}Stop the writer, delete its objects,{{ end }}
-        and lift the brake. `etcdmaint brake` lists the brakes.
-      runbook: docs/runbooks/Flood.md
   - alert: EtcdProtectionCannotAct
     # An absent member is left to EtcdUnreachable while a majority answers and etcd is not full.
     # That alert misses a member that keeps coming back, so this one waits for half an hour of absence at most.
     # Each process tells whether it reaches a majority.
     # An unknown size waits five minutes longer: in an upgrade, the new operator runs before the Job has measured.
+    # A hold, and the long raft log of a braked writer, are left to the alert that pages for them.
     expr: |-
       max by (cluster, namespace, name, kind, reason) (
         etcdmaint_quota_protection_ready{reason!="Paused"}
@@ -153,6 +205,14 @@ groups:
           etcdmaint_quota_protection_ready{reason="SizeUnknown"}
           unless on (cluster, namespace, name, kind) etcdmaint_quota_protection_ready{reason="SizeUnknown"} offset 5m
         )
+        unless (
+          etcdmaint_quota_protection_ready{reason=~"NoDiskSpace|LogFillsMemory|LongRaftLog|ProtectionHolds"}
+          and on (cluster, namespace, name, kind) (
+            ALERTS{alertname="EtcdProtectionHolds", alertstate="firing"}
+            or ALERTS{alertname="EtcdBrakeInForce", alertstate="firing", operation="Update"}
+            or ALERTS{alertname="EtcdNoSpace", alertstate="firing"}
+            and on (cluster, namespace, name, kind) etcdmaint_quota_protection_holds == 1)
+        )
       ) == 0
     for: 2m
     keep_firing_for: 10m
@@ -161,7 +221,9 @@ groups:
     annotations:
       summary: Quota protection cannot act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
       description: >-
-        {{ if ne $labels.reason "SizeUnknown" }}The label reason says why, and the log of etcdmaint has the details.
+        {{ if match "^(LogFillsMemory|LongRaftLog|ProtectionHolds)$" $labels.reason }}More writes could exhaust a member's disk
+        or memory. Stop the client that has filled etcd, and keep it stopped. The log of etcdmaint names it.
+        {{- else if ne $labels.reason "SizeUnknown" }}The label reason says why, and the log of etcdmaint has the details.
         {{- else }}The size of its volume or memory is not known. Set
         {{ if eq $labels.kind "Standalone" }}--volume-size and --memory-size of `etcdmaint protect`.
         {{- else if eq $labels.kind "EtcdCluster" }}the annotation etcdmaint.io/memory-size of the EtcdCluster.
@@ -176,7 +238,15 @@ groups:
       severity: warning
     annotations:
       summary: etcdmaint cannot reach every member of etcd {{ $labels.namespace }}/{{ $labels.name }}.
-      description: Nothing is defragmented or rescued meanwhile. The condition Reachable says why.
+      description: >-
+        {{ range printf `max by (member) (etcdmaint_member_reachable{cluster=%q, namespace=%q, name=%q, kind=%q, member!=""}) == 0`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query | sortByLabel "member" }}Member {{ .Labels.member }} does not
+        answer. {{ end }}
+        {{- if printf `etcdmaint_cluster_check{cluster=%q, namespace=%q, name=%q, kind=%q, check="Quorum", result="passed"}`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query }}etcd still has a quorum. {{ end -}}
+        First check that the members' hosts and etcd processes run. {{ if eq $labels.kind "EtcdConnection" }}`kubectl describe ec -n
+        {{ $labels.namespace }} {{ $labels.name }}`{{ else }}The log of etcdmaint{{ end }} has the error.
+        Nothing is defragmented or recovered automatically meanwhile.
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdConnectionRefused
     expr: |-
@@ -258,8 +328,10 @@ groups:
       runbook: docs/runbooks/Members.md
   - alert: EtcdmaintDoesNotLead
     # A full etcd behind the Kubernetes API looks like this: the operator cannot renew its Lease.
+    # The chart and `etcdmaint connect` give that etcd its name. Another full etcd explains nothing.
     expr: |-
       max by (cluster, job, namespace) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 0
+      unless on (cluster) ALERTS{alertname="EtcdNoSpace", alertstate="firing", namespace="kube-system", name="kube-etcd"}
     for: 10m
     labels:
       severity: critical
@@ -342,7 +414,12 @@ groups:
       severity: warning
     annotations:
       summary: Quota protection keeps having to act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
-      description: A client writes more than regular compaction removes. The last incidents name it.
+      description: >-
+        {{ range printf `topk(1, etcdmaint_top_writer_ratio{cluster=%q, namespace=%q, name=%q, kind=%q})`
+        $labels.cluster $labels.namespace $labels.name $labels.kind | query }}The writer is {{ or .Labels.writer "an unknown client" }},
+        which writes {{ .Labels.resource }}{{ with .Labels.object_namespace }} in namespace {{ . }}{{ end }}.
+        {{- else }}`etcdmaint diagnose` names the writer.{{ end }}
+        Stop the writer, or slow it down. It writes more than regular compaction removes.
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdProtectionUnknown
     # These are the reasons of Protected=Unknown outside an outage. A sample that has failed is repeated after five minutes.

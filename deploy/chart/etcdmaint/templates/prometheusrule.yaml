@@ -15,6 +15,7 @@ spec:
   {{- end }}
   {{- with .Values.prometheusRule.clusterLabel }}
   {{- $alerts = regexReplaceAll "\\b(by|on) \\(cluster\\b" $alerts (printf "${1} (%s" .) }}
+  {{- $alerts = $alerts | replace "{cluster=" (printf "{%s=" .) | replace "$labels.cluster " (printf "$labels.%s " .) }}
   {{- end }}
   {{- with .Values.prometheusRule.excludeAlerts }}
   {{- $alerts = include "etcdmaint.withoutAlerts" (list $alerts .) }}

@@ -246,7 +246,9 @@ class MeasuringTask(CompactingTask):
             metrics.CLUSTER_CHECK.add_series(1, *labels, check.name, check.result, urgent)
         for member in measurement.members:
             member_labels = (*labels, format_id(member.member_id))
-            metrics.MEMBER_REACHABLE.add_series(member.role is not None, *member_labels)
+            metrics.MEMBER_REACHABLE.add_series(
+                member.role is not None, *member_labels, member.name or ""
+            )
             metrics.MEMBER_DB_SIZE.add_series(member.db_size, *member_labels)
             metrics.MEMBER_DB_SIZE_IN_USE.add_series(member.db_size_in_use, *member_labels)
             start_reclaimed_at_zero(labels, member.member_id)
