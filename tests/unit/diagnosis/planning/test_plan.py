@@ -691,3 +691,11 @@ def test_a_burst_is_called_short_only_in_its_first_minute(screen):
         return "short burst" in screen(kubeadm(three(1148, 1148), 300, 9 * seconds, **seen))
 
     assert (told(20), told(90)) == (True, False)
+
+
+@pytest.mark.parametrize(("history_rate", "is_named"), [(MIB // 30, False), (2 * MIB, True)])
+def test_history_is_not_blamed_while_new_keys_fill_etcd(screen, history_rate, is_named):
+    growth_rates = GrowthRates(1500 * MIB, MIB, history_rate, 0, USUAL)
+    seen = writes(1, new=True) | {"growth_rates": growth_rates}
+    text = " ".join(screen(kubeadm(three(548, 548), 540, **seen)).split())
+    assert ("full in about" in text, "History grows" in text) == (True, is_named)
