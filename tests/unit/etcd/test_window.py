@@ -86,6 +86,14 @@ def test_etcd_counts_each_key_some_times_and_not_once_a_page(keys: list[bytes]) 
     assert calls < 3 * len(keys) / PAGE
 
 
+def test_names_with_a_long_common_beginning_cost_few_empty_requests() -> None:
+    keys = sorted(b"/registry/pods/team-%d/application-%016x" % (n % 25, n) for n in range(50_000))
+    found, counted, calls = read(keys, most=MOST, page=PAGE)
+    assert found == keys
+    assert counted / len(keys) < 20
+    assert calls < 1.6 * len(keys) / PAGE
+
+
 def test_a_small_range_is_one_window() -> None:
     keys = [b"%03d" % number for number in range(900)]
     assert read(keys, most=MOST, page=PAGE) == (keys, 900 + 700 + 500 + 300 + 100, 5)
