@@ -373,6 +373,17 @@ def test_a_ctrl_c_means_what_it_meant_once_the_program_is_loaded(handler: str) -
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 1
 
 
+@pytest.mark.parametrize(("command", "collects"), [("status", False), ("operator", True)])
+def test_only_status_runs_without_the_garbage_collector(command: str, collects: bool) -> None:
+    code = (
+        "import gc; from etcdmaint.cli import app, start\n"
+        "app.main = lambda: print(gc.isenabled())\n"
+        "start.main()"
+    )
+    said = subprocess.run([sys.executable, "-c", code, command], capture_output=True, check=True)
+    assert said.stdout.decode().strip() == str(collects)
+
+
 def test_an_installation_of_the_codec_alone_says_what_the_command_line_lacks() -> None:
     """The codec alone is installed without click."""
     code = "import sys; sys.modules['click'] = None\nfrom etcdmaint.cli.start import main; main()"

@@ -268,6 +268,7 @@ async def test_a_folder_that_is_closed_to_the_init_container_is_measured(pod, mo
 def test_the_init_container_reports_and_goes_on_also_if_that_fails(pod, monkeypatch):
     monkeypatch.setattr(app, "main", command := Mock())
     monkeypatch.setattr(start.signal, "signal", lambda *_: None)
+    monkeypatch.setattr(start, "gc", Mock())
     monkeypatch.setenv("ETCDMAINT_VOLUME_FOLDER", "/var/lib/etcd")
     for report in ("missing/report", "report"):
         monkeypatch.setenv("ETCDMAINT_VOLUME_REPORT", str(pod.folder / report))
