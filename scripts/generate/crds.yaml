@@ -95,14 +95,10 @@ kinds:
   EtcdConnection:
     shortNames: [ec]
     columns:
-      - name: Reachable
+      - name: Status
         type: string
-        description: Whether every member answers.
-        jsonPath: .status.conditions[?(@.type=="Reachable")].status
-      - name: Healthy
-        type: string
-        description: Whether a run could start now.
-        jsonPath: .status.conditions[?(@.type=="Healthy")].status
+        description: The worst state, in one word.
+        jsonPath: .status.state
       - name: Size
         type: string
         description: The size of the fullest member's file.
@@ -111,22 +107,6 @@ kinds:
         type: string
         description: That file's share of the quota.
         jsonPath: .status.quotaUsed
-      - name: Last-Incident
-        type: string
-        description: The last incident that quota protection has recorded.
-        jsonPath: .status.incidents[-1:].type
-      - name: Incident-Age
-        type: date
-        description: When that incident was last seen.
-        jsonPath: .status.incidents[-1:].lastSeenAt
-      - name: Protected
-        type: string
-        description: Whether quota protection can act, or Off.
-        jsonPath: .status.protected
-      - name: Compacting
-        type: string
-        description: Whether old revisions are compacted.
-        jsonPath: .status.conditions[?(@.type=="Compacting")].status
       - name: Measured
         type: date
         description: The age of the other columns. Above 15 minutes, no operator updates them.
@@ -134,6 +114,36 @@ kinds:
       - name: Age
         type: date
         jsonPath: .metadata.creationTimestamp
+      - name: Reachable
+        type: string
+        description: Whether every member answers.
+        priority: 1
+        jsonPath: .status.conditions[?(@.type=="Reachable")].status
+      - name: Healthy
+        type: string
+        description: Whether a run could start now.
+        priority: 1
+        jsonPath: .status.conditions[?(@.type=="Healthy")].status
+      - name: Last-Incident
+        type: string
+        description: The last incident that quota protection has recorded.
+        priority: 1
+        jsonPath: .status.incidents[-1:].type
+      - name: Incident-Age
+        type: date
+        description: When that incident was last seen.
+        priority: 1
+        jsonPath: .status.incidents[-1:].lastSeenAt
+      - name: Protected
+        type: string
+        description: Whether quota protection can act, or Off.
+        priority: 1
+        jsonPath: .status.protected
+      - name: Compacting
+        type: string
+        description: Whether old revisions are compacted.
+        priority: 1
+        jsonPath: .status.conditions[?(@.type=="Compacting")].status
       - name: Forecast
         type: string
         description: When the size in use reaches the quota.
@@ -293,6 +303,7 @@ listedBefore:
   AuthSpec:
     credentialsSecretRef: null
   EtcdConnectionStatus:
+    state: clusterID
     protected: clusterID
     size: clusterID
     quotaUsed: clusterID

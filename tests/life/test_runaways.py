@@ -35,6 +35,7 @@ def test_only_the_writer_is_refused(seconds_a_quota, hosts):
         assert scopes(stage) == [SCOPE]
         assert (list(stage.denied), stage.no_space.total()) == (["price-sync"], 0)
         assert stage.protected["message"].startswith(f"An EtcdBrake denies {SCOPE}")
+        assert stage.status["state"] == "WriterBraked"
         (event,) = stage.messages("Braked")
         assert ("is renewed until a person lifts it" in event) == (hosts is not CROWDED)
 
@@ -173,6 +174,7 @@ def test_the_status_says_why_a_writer_has_no_brake(writer, why):
         assert await stage.until(lambda: stage.etcd.alarms, 100)
         assert stage.brakes == []
         assert f"sets no brake on updates, because {why}" in stage.protected["message"]
+        assert stage.status["state"] == "ProtectionSuspended"
 
     play(story, **TIGHT)
 

@@ -47,7 +47,12 @@ def protected_connection(plane, namespace):
     said = {"status": "True", "reason": "Protected", "message": "", "lastTransitionTime": NOW}
     conditions = [{"type": "Protected", **said}]
     status = {"observedGeneration": 1, "protected": "True", "conditions": conditions}
-    status |= {"size": "1Gi", "quotaUsed": "50%", "message": "Member a leads."}
+    status |= {
+        "state": "Protected",
+        "size": "1Gi",
+        "quotaUsed": "50%",
+        "message": "Member a leads.",
+    }
     path = path_of("etcdconnections", namespace, "etcd")
     return plane.api.request("PATCH", f"{path}/status", {"status": status})
 
@@ -72,8 +77,8 @@ def test_an_uninstall_leaves_no_finalizer_no_right_and_no_claim_to_protect(plane
 
     assert release.get(run)["metadata"]["finalizers"] == ["example.com/other"]
     plane.api.request("PATCH", run, {"metadata": {"finalizers": None}})
-    listed = only_row(plane.kubectl("get", "ec", "--namespace=team-a").stdout)
-    assert listed["PROTECTED"] == "Unknown"
+    listed = only_row(plane.kubectl("get", "ec", "--namespace=team-a", "-owide").stdout)
+    assert (listed["STATUS"], listed["PROTECTED"]) == ("OperatorStopped", "Unknown")
     own = release.get(path_of("etcdconnections", "team-a", "etcd"))
     assert condition(own, "Protected")["reason"] == "OperatorStopped"
     assert own["status"]["message"] == condition(own, "Protected")["message"]

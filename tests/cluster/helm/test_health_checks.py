@@ -65,11 +65,11 @@ class Watched:
 
         until(is_so, f"{self.path} is {wanted} {saying}")
 
-    def column(self, name):
+    def column(self, name, priority=0):
         accept = "application/json;as=Table;v=v1;g=meta.k8s.io"
         table = self.api.request("GET", self.path, accept=accept)
         columns = [(each["name"], each["priority"]) for each in table["columnDefinitions"]]
-        return table["rows"][0]["cells"][columns.index((name, 0))]
+        return table["rows"][0]["cells"][columns.index((name, priority))]
 
 
 def test_every_kind_is_ready_only_while_it_does_what_its_spec_says(
@@ -111,20 +111,20 @@ def test_every_kind_is_ready_only_while_it_does_what_its_spec_says(
     assert health(compression.patch(spec={"resources": [entry]})) == WAITING
     compression.becomes(READY)
 
-    assert connection.column("Protected") == "Off"
+    assert connection.column("Protected", 1) == "Off"
     assert health(connection.patch(spec={"quotaProtection": {"rescue": True}})) == WAITING
-    until(lambda: connection.column("Protected") == "False", "no size is known")
+    until(lambda: connection.column("Protected", 1) == "False", "no size is known")
     connection.becomes(READY)
     assert "set spec.volumeSize" in judge(json.dumps(connection.get()))[-1]
     connection.patch(spec=ROOMY)
     connection.becomes(READY)
-    assert connection.column("Protected") == "True"
+    assert connection.column("Protected", 1) == "True"
     connection.patch(metadata={"annotations": {"etcdmaint.io/paused": "true"}})
     connection.becomes("Current Suspended")
-    assert connection.column("Protected") == "False"
+    assert connection.column("Protected", 1) == "False"
     connection.patch(spec={"quotaProtection": {"rescue": False}}, metadata={"annotations": None})
     connection.becomes(READY)
-    assert connection.column("Protected") == "Off"
+    assert connection.column("Protected", 1) == "Off"
     assert operator.complaints() == []
     etcd.stop()
     connection.becomes("InProgress Degraded")

@@ -195,14 +195,13 @@ def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: s
         for at in [f"{datetime.now(UTC) - timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"]
     ]
     status = {"conditions": conditions, "size": "1Gi", "quotaUsed": "50%", "incidents": incidents}
-    write_status(plane, CONNECTION, namespace, status)
+    write_status(plane, CONNECTION, namespace, status | {"state": "NoSpace"})
     titles, row = plane.kubectl("get", "ec", "--namespace", namespace).stdout.splitlines()
-    assert titles.split() == [
-        *("NAME", "REACHABLE", "HEALTHY", "SIZE", "QUOTA-USED"),
-        *("LAST-INCIDENT", "INCIDENT-AGE", "PROTECTED", "COMPACTING", "MEASURED", "AGE"),
-    ]
-    assert row.split()[:7] == ["case", "True", "False", "1Gi", "50%", "NoSpace", "10d"]
-    assert only_row(f"{titles}\n{row}")["COMPACTING"] == "Unknown"
+    assert titles.split() == ["NAME", "STATUS", "SIZE", "QUOTA-USED", "MEASURED", "AGE"]
+    assert row.split()[:4] == ["case", "NoSpace", "1Gi", "50%"]
+    wide = only_row(plane.kubectl("get", "ec", "--namespace", namespace, "-owide").stdout)
+    shown = [wide[each] for each in ("REACHABLE", "HEALTHY", "LAST-INCIDENT", "INCIDENT-AGE")]
+    assert (shown, wide["COMPACTING"]) == (["True", "False", "NoSpace", "10d"], "Unknown")
 
 
 @pytest.mark.parametrize(

@@ -35,9 +35,9 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
     (member,) = etcd.members
     connect(plane, namespace, etcd, quotaProtection={"rescue": True})
 
-    def shown(wanted, *flags):
+    def shown(wanted):
         def row():
-            found = listed(plane, namespace, "ec", *flags)
+            found = listed(plane, namespace, "ec", "-owide")
             return wanted(found) and found
 
         return until(row, "the table follows")
@@ -77,8 +77,8 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
 
     shown(lambda row: row["HEALTHY"] == "True")
     plane.kubectl("annotate", "-n", namespace, "ec", "etcd", "etcdmaint.io/paused=true")
-    row = shown(lambda row: row["MESSAGE"].startswith("Protected=False (Paused): "), "-owide")
-    assert row["PROTECTED"] == "False"
+    row = shown(lambda row: row["MESSAGE"].startswith("Protected=False (Paused): "))
+    assert (row["STATUS"], row["PROTECTED"]) == ("Paused", "False")
 
 
 def test_a_dry_run_is_listed_with_what_the_real_run_then_reclaims(
@@ -121,7 +121,9 @@ def test_an_older_crd_that_prunes_the_columns_gets_no_further_write(tmp_path, et
     etcd = etcd_cluster_factory(size=1)
     (member,) = etcd.members
     with ControlPlane(tmp_path / "plane") as plane, ApiProxy(plane, tmp_path) as proxy:
-        plane.apply(crds_without("size", "quotaUsed", "message", "plan", "summary", "absences"))
+        plane.apply(
+            crds_without("state", "size", "quotaUsed", "message", "plan", "summary", "absences")
+        )
         for crd in CRDS:
             plane.wait_established(crd)
         grant_everywhere(plane, "operator", "default")

@@ -15,6 +15,7 @@ from etcdmaint.api.custom_resources.compression import (
 )
 from etcdmaint.api.custom_resources.connection import (
     ETCD_CONNECTIONS,
+    ConnectionState,
     EtcdConnectionSpec,
     EtcdConnectionStatus,
 )
@@ -259,6 +260,21 @@ def test_each_kind_is_in_the_category_and_its_default_columns_end_with_the_age(n
     assert spec["names"]["categories"] == ["etcdmaint"]
     columns = spec["versions"][0]["additionalPrinterColumns"]
     assert [column["name"] for column in columns if not column.get("priority")][-1] == "Age"
+
+
+def test_the_connections_of_all_namespaces_fit_100_columns() -> None:
+    """kubectl puts three spaces between two columns."""
+    widest = {
+        "Namespace": "kube-system",
+        "Name": "kube-etcd-events",
+        "Status": max(ConnectionState, key=len),
+        "Size": "1023.9Mi",
+        "Age": "2y364d",
+    }
+    (version,) = CRDS[CONNECTION]["spec"]["versions"]
+    shown = [each["name"] for each in version["additionalPrinterColumns"] if "priority" not in each]
+    assert {"Status", "Measured"} <= set(shown)
+    assert len("   ".join(widest.get(each, each) for each in ("Namespace", "Name", *shown))) <= 100
 
 
 def test_the_rule_of_a_policy_is_that_of_a_run() -> None:

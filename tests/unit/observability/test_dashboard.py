@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.custom_resources.connection import ConnectionState
 from etcdmaint.api.custom_resources.protection import Incident, IncidentCause
 from etcdmaint.clock import SystemClock
 from etcdmaint.observability import metrics
@@ -51,6 +52,45 @@ def test_a_lost_leader_is_no_yes_and_a_restart_erases_no_rescue(tmp_path):
             asked("Actions in the last hour", "67m", 0),
         ],
     }
+    (file := tmp_path / "cases.yaml").write_text(json.dumps({"tests": [test]}))
+    done = subprocess.run(
+        [promtool(), "test", "rules", file], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.slow
+def test_the_first_panel_has_each_etcd_once_and_the_worst_first(tmp_path):
+    table = PANELS[0]
+    (mapping,) = table["fieldConfig"]["overrides"][0]["properties"][0]["value"]
+    rank = {each["text"]: int(value) for value, each in mapping["options"].items()}
+    assert [each for each in ConnectionState if each in rank] == [
+        each for each in sorted(rank, key=rank.get, reverse=True) if each in ConnectionState
+    ]
+    assert table["options"]["sortBy"] == [{"displayName": "Status", "desc": True}]
+    held = {"quota_protection_holds{": "1x3", 'quota_protection_ready{reason="NoDiskSpace",': "0x3"}
+    etcds = {
+        "NoSpace": held | {'cluster_alarm{alarm="NOSPACE",': "1x3"},
+        "MemberDown or Unreachable": {"cluster_reachable{": "0x3"},
+        "NotMeasured": {"cluster_reachable{": "1 stale"},
+        "Paused": {'quota_protection_ready{reason="Paused",': "0x3"},
+        "WriterBraked": held | {"brake_end_timestamp_seconds{": "600x3"},
+        "ProtectionSuspended": held,
+        "ProtectionOff": {"quota_protection_enabled{": "0x3"},
+        "ProtectionUnknown": {'quota_protection_ready{reason="Starting",': "1x3"},
+        "Protected": {'quota_protection_ready{reason="Protected",': "1x3"},
+    }
+    series = [
+        {"series": f'etcdmaint_{start}name="{name}"}}', "values": values}
+        for name, own in etcds.items()
+        for start, values in ({"cluster_reachable{": "1x3"} | own).items()
+    ]
+    asked = {
+        "expr": re.sub(r"\$\w+", ".*", table["targets"][0]["expr"]),
+        "eval_time": "3m",
+        "exp_samples": [{"labels": f'{{name="{name}"}}', "value": rank[name]} for name in etcds],
+    }
+    test = {"interval": "1m", "input_series": series, "promql_expr_test": [asked]}
     (file := tmp_path / "cases.yaml").write_text(json.dumps({"tests": [test]}))
     done = subprocess.run(
         [promtool(), "test", "rules", file], capture_output=True, text=True, check=False

@@ -189,13 +189,17 @@ class RunawayTask(EtcdTask):
             if self._obstacle:
                 log.warning(news, extra={"object": str(self.ref)})
 
+    @property
+    def is_braked(self) -> bool:
+        """Whether a brake on updates is in force."""
+        return bool(self._brakes.in_force)
+
     def added_to(self, protected: Condition | None) -> Condition | None:
         """Return the condition Protected with the brakes on updates, and with why there is none."""
-        is_braked = bool(self._brakes.in_force)
         # A flood of new objects explains itself.
-        if protected is None or (protected.reason == FLOOD_REASON and not is_braked):
+        if protected is None or (protected.reason == FLOOD_REASON and not self.is_braked):
             return protected
-        reason = "Braked" if protected.status and is_braked else protected.reason
+        reason = "Braked" if protected.status and self.is_braked else protected.reason
         return replace(
             protected, reason=reason, message=" ".join((*self._sentences(), protected.message))
         )

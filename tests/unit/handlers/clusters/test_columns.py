@@ -1,16 +1,22 @@
 """What `kubectl get` shows of an EtcdConnection, and that it costs no write."""
 
+from dataclasses import replace
 from datetime import timedelta
+from pathlib import Path
 
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.errors import CredentialsUnavailable, MemberUnreachable
+from etcdmaint.api.custom_resources.connection import ConnectionState
+from etcdmaint.api.custom_resources.protection import FloodSource
+from etcdmaint.errors import CredentialsUnavailable, MemberUnreachable, RPCTimeout
 from etcdmaint.handlers.clusters.connection_status import status_if_worth_writing
+from etcdmaint.health.check_result import Check, CheckName, CheckResult
 from etcdmaint.health.measurement import unreachable
-from tests.unit.handlers.clusters.looks import MIB, NOW, look, obj, status
+from etcdmaint.health.observation import ClusterStatus
+from tests.unit.handlers.clusters.looks import MEMBERS, MIB, NOW, look, measured, obj, status
 
-FIELDS = ("size", "quotaUsed", "message")
+FIELDS = ("state", "size", "quotaUsed", "message")
 NO_TICKETS = Condition(False, "NoTickets", "The tickets are missing.")
 FULL = {"errors": ("memberID:2 alarm:NOSPACE ",)}
 
@@ -93,3 +99,55 @@ def test_the_columns_cause_no_write_even_if_an_older_crd_prunes_them(pruned):
             stored["status"] = {name: value for name, value in new.items() if name not in pruned}
             written.append(new["size"])
     assert written == ["100Mi", "105Mi", "111Mi"]
+
+
+def without(*numbers, **how):
+    statuses = {n: MemberUnreachable("gone") if n in numbers else status(n) for n in (1, 2, 3)}
+    return measured(9, ClusterStatus(members=MEMBERS, statuses=statuses), quota_bytes=None, **how)
+
+
+WELL = replace(look(alike=True), protected=Condition(True, "Protected", ""))
+HELD = replace(WELL, protected=Condition(False, "NoDiskSpace", ""), is_on_hold=True)
+PROTECTED = {"metadata": {"generation": 1}, "spec": {"quotaProtection": {"rescue": True}}}
+TRIAL = {"metadata": {"generation": 1, "namespace": "a"}}
+PAUSED = {"metadata": {"generation": 1, "annotations": {"etcdmaint.io/paused": "true"}}}
+STATES = {
+    "MembersDiffer": (PROTECTED, look(errors=("memberID:2 alarm:CORRUPT ",))),
+    "NoSpace": (PAUSED, replace(look(**FULL), is_on_hold=True)),
+    "Unreachable": (PROTECTED, unreachable(CredentialsUnavailable("no Secret"))),
+    "NoQuorum": (PROTECTED, without(2, 3, probe_error=RPCTimeout("no answer"))),
+    "MemberDown": (PAUSED, without(3)),
+    "Paused": (PAUSED, WELL),
+    "WriterBraked": (PROTECTED, replace(HELD, is_braked=True)),
+    "ProtectionSuspended": (PROTECTED, HELD),
+    "LiveDataGrows": (PROTECTED, replace(WELL, protected=NO_TICKETS, flood=FloodSource())),
+    "Defragmenting": (PROTECTED, without(3, defragmenting=[3])),
+    "Unhealthy": (PROTECTED, look({3: status(3, leader=3)})),
+    "Unprotected": (PROTECTED, replace(HELD, is_on_hold=False)),
+    "NotCompacting": (PROTECTED, replace(WELL, compacting=Condition(False, "Stalled", ""))),
+    "CheckFailing": (
+        PROTECTED,
+        replace(WELL, checks=(Check(CheckName.SPACE, CheckResult.FAILED, "", urgent=True),)),
+    ),
+    "CertificateExpiring": (TRIAL, replace(WELL, certificate_expires=NOW + timedelta(days=9))),
+    "ProtectionOff": (TRIAL, replace(WELL, protected=None)),
+    "ProtectionUnknown": (PROTECTED, replace(WELL, protected=None)),
+    "Protected": (PROTECTED, WELL),
+}
+
+
+@pytest.mark.parametrize("word", ConnectionState)
+def test_the_status_is_the_worst_state_in_a_word_that_the_manual_explains(word):
+    assert status_if_worth_writing(*STATES[word], NOW, force=False)["state"] == word
+    assert f"`{word}`" in (Path(__file__).parents[4] / "docs/runbooks/README.md").read_text()
+
+
+@pytest.mark.parametrize("is_pruned", [False, True])
+def test_a_pause_that_changes_no_condition_is_written_once_unless_the_state_is_pruned(is_pruned):
+    stored = status_if_worth_writing(TRIAL, WELL, NOW, force=False)
+    if is_pruned:
+        del stored["state"]
+    written = status_if_worth_writing(PAUSED | {"status": stored}, WELL, NOW, force=False)
+    assert (written and written["state"]) == (None if is_pruned else "Paused")
+    again = PAUSED | {"status": written or stored}
+    assert status_if_worth_writing(again, WELL, NOW, force=False) is None
