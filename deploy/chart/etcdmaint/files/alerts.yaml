@@ -50,8 +50,8 @@ groups:
         {{- else }}`etcdmaint diagnose` names the writer.{{ end }}
         {{ if printf `etcdmaint_quota_protection_holds{cluster=%q, namespace=%q, name=%q, kind=%q} == 1`
         $labels.cluster $labels.namespace $labels.name $labels.kind | query }}Stop the writer first: automatic recovery is
-        suspended, because more writes could exhaust a member's disk or memory. Only then run `etcdmaint rescue` on a member's
-        host as root. If `kubectl scale` fails too, the runbook has another way to stop a client.
+        suspended, because more writes could exhaust a member's disk or memory. If `kubectl scale` fails too, save and delete
+        its RoleBinding, unless it is a part of Kubernetes. Only then run `etcdmaint rescue` on a member's host as root.
         {{- else }}Unless automatic recovery clears NOSPACE within minutes, run `etcdmaint diagnose` on a member's host as root,
         and follow its plan.{{ end }}
       runbook: docs/runbooks/NoSpaceAlarm.md
