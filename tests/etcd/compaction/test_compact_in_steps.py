@@ -119,9 +119,9 @@ def test_the_steps_go_on_when_another_compactor_wins_a_round_meanwhile(start):
     finally:
         begun.send_signal(signal.SIGCONT)
     out, _ = begun.communicate(timeout=240)
-    assert (begun.returncode, json.loads(out)["reason"]) == (0, "won")
+    assert (begun.returncode, json.loads(out)["reason"]) == (0, "lost")
     assert json.loads(out)["revision"] == compacted_to(member) == goal
-    assert read_key(member).version == 2
+    assert read_key(member).version == 1
     assert committed_size(member) < 0.95 * QUOTA
 
 

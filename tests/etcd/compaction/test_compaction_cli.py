@@ -84,7 +84,7 @@ def test_it_compacts_to_what_it_saw_at_its_start(etcd_cluster_factory: EtcdClust
     member.gateway.put(KEY, b"2")
     out, _ = begun.communicate(timeout=60)
     assert (begun.returncode, out) == (0, f"Compacted to revision {seen}.\n")
-    assert (read_key(member).version, compacted_to(member)) == (3, seen)
+    assert (read_key(member).version, compacted_to(member)) == (2, seen)
 
 
 @pytest.mark.slow

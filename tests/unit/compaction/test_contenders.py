@@ -6,12 +6,15 @@ goes back by our doing (each asserted at the moment at which it would happen), a
 next intervals are compacted again, one by one.
 """
 
+import asyncio
 import random
 
 import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
+
+from etcdmaint.compaction.election import ElectionState, compact_once
 
 from .simulation import EPSILON, INTERVAL, World
 
@@ -66,6 +69,29 @@ def test_when_the_winner_dies_the_gap_is_longer_than_one_interval_and_shorter_th
     after = [at for at, _ in world.swaps if at > when]
     assert INTERVAL < after[0] - when < 2 * INTERVAL
     world.close()
+
+
+@pytest.mark.parametrize("wait", [10, 150, 300])
+@pytest.mark.parametrize("begins", [1200, 1350, 1490])
+@pytest.mark.parametrize("servers", [1, 3])
+def test_a_single_compaction_never_makes_history_longer(
+    servers: int, begins: int, wait: int
+) -> None:
+    """Without it, the API servers keep two intervals at most."""
+    world = world_of(servers)
+    store = world.store
+    longest = 0.0
+    for now in range(0, 2700, 10):
+        if now == begins:
+            state = ElectionState(store.version, store.revision)
+        if now == begins + wait:
+            assert asyncio.run(compact_once([store], state)).revision == state.revision
+        if now >= begins:
+            longest = max(longest, world.age(store.compacted))
+        world.write(1)
+        world.pass_time(10)
+    world.close()
+    assert INTERVAL < longest <= 2 * INTERVAL + 10
 
 
 class Election(RuleBasedStateMachine):

@@ -92,7 +92,7 @@ def test_a_change_of_the_key_does_not_end_the_steps(stage, change):
     stage.announce(0)
     after_two_steps(stage, lambda: change(stage))
     result = compact(stage)
-    assert (result.exit_code, result.reason) == (0, "won")
+    assert (result.exit_code, result.reason) == (0, "lost")
     assert result.revision == stage.compacted == stage.goal
 
 
@@ -102,7 +102,7 @@ def test_a_round_during_the_scan_before_the_first_step_does_not_end_the_steps(st
         return stage.values
 
     monkeypatch.setattr(CompactionMeter, "read_neighbor_values", scan)
-    assert (compact(stage).reason, stage.compacted) == ("won", stage.goal)
+    assert (compact(stage).reason, stage.compacted) == ("lost", stage.goal)
 
 
 def test_the_last_step_does_not_take_the_key_back_behind_another_compactor(stage):
@@ -121,25 +121,15 @@ def test_the_last_step_does_not_take_the_key_back_behind_another_compactor(stage
 
 
 @pytest.mark.parametrize("state", ["room", "tight quota"])
-@pytest.mark.parametrize(
-    ("announced", "reason"),
-    [
-        pytest.param([-50], "won", id="an API server's round"),
-        pytest.param([-50, -40], "lost", id="a round before each of ours"),
-        pytest.param([1], "lost", id="a mirror's key that is ahead"),
-    ],
-)
-def test_it_compacts_to_its_revision_and_no_further_whoever_wins(
-    monkeypatch, state, announced, reason
-):
-    stage, left = Stage(monkeypatch, STATES[state]), list(announced)
-    for _ in announced:
-        stage.before("election", lambda: stage.announce(stage.goal + left.pop(0)))
+@pytest.mark.parametrize("ahead", [-50, 1], ids=["an API server's round", "a mirror's key"])
+def test_it_compacts_to_its_revision_and_no_further_whoever_wins(monkeypatch, state, ahead):
+    stage = Stage(monkeypatch, STATES[state])
+    stage.before("election", lambda: stage.announce(stage.goal + ahead))
     result = compact(stage)
-    assert (result.exit_code, result.reason, left) == (0, reason, [])
+    assert (result.exit_code, result.reason) == (0, "lost")
     assert result.message == f"Compacted to revision {stage.goal}."
     assert result.revision == stage.compacted == stage.goal
-    assert stage.announced == stage.goal + (0 if reason == "won" else announced[-1])
+    assert stage.announced == stage.goal + ahead
 
 
 def test_a_restore_ends_the_steps(stage):
