@@ -709,7 +709,7 @@ tests:
         summary: etcdmaint denies price-sync its updates of configmaps in namespace shop, because they were filling etcd.
         description: >-
           Fix or stop price-sync first. Other clients can still write. Then allow its updates again with
-          `etcdmaint brake configmaps --lift --updates`.
+          `etcdmaint brake configmaps --lift --updates --manager='price-sync' --namespace=shop`.
         runbook: docs/runbooks/Flood.md
 
 - name: One of two replicas holds for some minutes

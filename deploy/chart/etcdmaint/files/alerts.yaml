@@ -75,7 +75,8 @@ groups:
         because they were filling etcd.
       description: >-
         {{ if $labels.operation }}Fix or stop {{ $labels.manager }} first. Other clients can still write. Then allow its updates again with
-        `etcdmaint brake {{ $labels.resource }} --lift --updates`.
+        `etcdmaint brake {{ $labels.resource }} --lift --updates --manager='{{ reReplaceAll "'" "" $labels.manager }}'
+        {{- with $labels.object_namespace }} --namespace={{ . }}{{ end }}`.
         {{- else }}Stop {{ or $labels.user $labels.manager "the writer" }} first. Then delete its objects, and lift the brake.
         `etcdmaint brake` lists the brakes.{{ end }}
       runbook: docs/runbooks/Flood.md
