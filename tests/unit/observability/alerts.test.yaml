@@ -768,7 +768,9 @@ tests:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection, reason: SizeUnknown}
       exp_annotations:
         summary: Quota protection cannot act on etcd a/etcd.
-        description: The size of its volume or memory is not known. Set spec.volumeSize and spec.memorySize of the EtcdConnection.
+        description: >-
+          The size of its volume or memory is not known. Set spec.volumeSize and spec.memorySize of the EtcdConnection.
+          If the chart has made it, use Helm's values: the condition Protected names them.
         runbook: docs/runbooks/QuotaProtection.md
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdCluster, reason: SizeUnknown}
       exp_annotations:

@@ -228,7 +228,8 @@ groups:
         {{- else }}The size of its volume or memory is not known. Set
         {{ if eq $labels.kind "Standalone" }}--volume-size and --memory-size of `etcdmaint protect`.
         {{- else if eq $labels.kind "EtcdCluster" }}the annotation etcdmaint.io/memory-size of the EtcdCluster.
-        {{- else }}spec.volumeSize and spec.memorySize of the EtcdConnection.{{ end }}{{ end }}
+        {{- else }}spec.volumeSize and spec.memorySize of the EtcdConnection. If the chart has made it, use Helm's values:
+        the condition Protected names them.{{ end }}{{ end }}
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdUnreachable
     expr: |-
