@@ -390,9 +390,19 @@ def test_the_state_and_the_next_step_come_before_the_table(second, headline, cap
     assert first == f"{headline}\n{NEXT}" if headline else "MEMBER" in first
 
 
-def test_a_lost_leader_comes_before_the_silent_member(capsys, monkeypatch):
+FULL_MEMBER = {"db_size": 1000, "errors": ("memberID:1 alarm:NOSPACE ",)}
+
+
+def test_a_full_etcd_comes_before_the_silent_member(capsys, monkeypatch):
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    found = report({1: said(1, leader=0), 2: HANGING})
+    report({1: said(1, **FULL_MEMBER), 2: HANGING}).print_for_people(wide=False)
+    assert capsys.readouterr().out.startswith("etcd is full")
+
+
+@pytest.mark.parametrize("state", [{}, FULL_MEMBER], ids=["with room", "full"])
+def test_a_lost_leader_comes_before_the_silent_member_and_the_rescue(state, capsys, monkeypatch):
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    found = report({1: said(1, leader=0, **state), 2: HANGING})
     replace(found, read_error="no leader").print_for_people(wide=False)
     assert capsys.readouterr().out.startswith(
         "No member that answers is the leader, and reads fail."
