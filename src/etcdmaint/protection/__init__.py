@@ -5,7 +5,7 @@ A step calls `readiness.py` while etcd accepts writes, and `outage.py` under NOS
 rescue needs beforehand.
 
 - History fills etcd: `early_compaction/`.
-- New objects fill it: `brakes/`.
+- New objects fill it, or updates outrun early compaction: `brakes/`.
 - It is full: `rescue/`.
 - A command compacts it: `requested_compaction/`.
 

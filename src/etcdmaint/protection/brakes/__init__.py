@@ -1,7 +1,7 @@
-"""Finds a *flood*, a resource whose new objects fill etcd, and decides on its brake and sets it.
+"""Finds a client whose new objects or updates fill etcd, and decides on its brake and sets it.
 
-A *brake* makes the API server deny new objects of one scope: a resource, narrowed to a namespace, a field
-manager or a user.
+A *flood* is a resource whose new objects fill etcd. A *brake* makes the API server deny the new objects or the
+updates of one scope: a resource, narrowed to a namespace, a field manager or a user.
 
 - Begin with `flood.py`, which says what a flood is. `flood_watch.py` finds one, with `key_changes.py`,
   `resource_growth.py` and `live_estimate.py`.
