@@ -12,7 +12,7 @@ from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import RangeResult
 from etcdmaint.storage.scan import LATENCY_SECONDS, Scanner, ScanProgress
 from tests.unit.defrag.pretended import now, timeless
-from tests.unit.etcd.test_page_size import KEYS, Member
+from tests.unit.etcd.paged import KEYS, Member
 from tests.unit.storage.memory import Alone
 
 NEAR = 0.0003

@@ -10,7 +10,7 @@ from etcdmaint.defrag.locking.lock import process_holder
 from etcdmaint.diagnosis.measuring.counts import facts_from_summary
 from etcdmaint.diagnosis.summary import LockHolderReport
 from tests.unit.diagnosis.diagnosing import etcd
-from tests.unit.diagnosis.planning.test_plan import SCENES
+from tests.unit.diagnosis.planning.scenes import SCENES
 
 RUN = "kube-system/kube-etcd-1"
 

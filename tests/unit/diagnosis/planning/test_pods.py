@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.cli.diagnosis.report import conclude
 from etcdmaint.diagnosis.model.effects import StepEffect
-from tests.unit.diagnosis.planning.test_plan import SCENES
+from tests.unit.diagnosis.planning.scenes import SCENES
 
 GIB = 1 << 30
 RISK = "etcd's files are on an emptyDir, so a new Pod starts empty"
