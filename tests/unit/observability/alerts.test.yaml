@@ -956,7 +956,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
-        summary: etcdmaint cannot reach every member of etcd a/etcd.
+        summary: etcdmaint cannot reach one or more members of etcd a/etcd.
         description: >-
           First check that the members' hosts and etcd processes run. `kubectl describe ec -n a etcd` has the error.
           Nothing is defragmented or recovered automatically meanwhile.

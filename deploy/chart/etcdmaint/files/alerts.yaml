@@ -50,8 +50,9 @@ groups:
         {{- else }}`etcdmaint diagnose` names the writer.{{ end }}
         {{ if printf `etcdmaint_quota_protection_holds{cluster=%q, namespace=%q, name=%q, kind=%q} == 1`
         $labels.cluster $labels.namespace $labels.name $labels.kind | query }}Stop the writer first: automatic recovery is
-        suspended, because more writes could exhaust a member's disk or memory. If `kubectl scale` fails too, save and delete
-        its RoleBinding, unless it is a part of Kubernetes. Only then run `etcdmaint rescue` on a member's host as root.
+        suspended, because more writes could exhaust a member's disk or memory. A full etcd can refuse `kubectl scale`,
+        but accepts deletions: save and delete the writer's RoleBinding, unless the writer is a part of Kubernetes.
+        Only then run `etcdmaint rescue` on a member's host as root. It drops old revisions, and no current data.
         {{- else }}Unless automatic recovery clears NOSPACE within minutes, run `etcdmaint diagnose` on a member's host as root,
         and follow its plan.{{ end }}
       runbook: docs/runbooks/NoSpaceAlarm.md
@@ -239,7 +240,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: etcdmaint cannot reach every member of etcd {{ $labels.namespace }}/{{ $labels.name }}.
+      summary: etcdmaint cannot reach one or more members of etcd {{ $labels.namespace }}/{{ $labels.name }}.
       description: >-
         {{ range printf `max by (member) (etcdmaint_member_reachable{cluster=%q, namespace=%q, name=%q, kind=%q, member!=""}) == 0`
         $labels.cluster $labels.namespace $labels.name $labels.kind | query | sortByLabel "member" }}Member {{ .Labels.member }} does not
