@@ -278,8 +278,8 @@ spec:
                 memorySize:
                   description: >-
                     The memory that each member can have, including what it uses already. Quota protection
-                    stops making room for a writer that would exhaust it, and no defragmentation may need
-                    more. If the memory is also measured, the smaller size counts. From 1Mi to 1Ei.
+                    is suspended if a writer would exhaust it, and no defragmentation may need more. If the
+                    memory is also measured, the smaller size counts. From 1Mi to 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
@@ -624,15 +624,16 @@ spec:
                       type: integer
                       format: int64
                     clock:
-                      description: The version of the key compact_rev_key, which counts the rounds.
+                      description: >-
+                        The version of the key compact_rev_key, which counts the elections of a compactor.
                       type: integer
                       format: int64
                     lastWonAt:
-                      description: When this operator last won a round.
+                      description: When this operator last won the election to compact.
                       type: string
                       format: date-time
                     lastSeenAt:
-                      description: When any compactor was last seen to win a round.
+                      description: When any compactor was last seen to win that election.
                       type: string
                       format: date-time
                     awaited:
@@ -779,7 +780,7 @@ spec:
                         type: string
                       blockedSeconds:
                         description: >-
-                          For how long the rescue's defragmentations blocked members, in all. It is a lower
+                          For how long the rescue's defragmentations stalled members, in all. It is a lower
                           bound if an answer was lost, or if several processes took part.
                         type: number
                       historyKeptSeconds:
@@ -834,18 +835,17 @@ spec:
                         enum: [Create, Update]
                       state:
                         description: >-
-                          Lifted means that a person has deleted it. The operator then does not brake this
+                          Lifted means that someone has deleted it. The operator then does not brake this
                           resource again in this flood episode, or this manager's updates for an hour. Withdrawn
                           means that the flood went on, or etcd filled, under this user's brake.
                         type: string
                         enum: [InForce, Lifted, Withdrawn]
                       renewed:
-                        description: >-
-                          Whether the operator renews this brake on updates until a person lifts it.
+                        description: Whether the operator renews this brake on updates until you lift it.
                         type: boolean
                       liftedAt:
                         description: >-
-                          When the operator noticed that a person has lifted this brake on updates.
+                          When the operator noticed that someone has lifted this brake on updates.
                         type: string
                         format: date-time
                 flood:
@@ -875,7 +875,7 @@ spec:
                     ClientCertificateExpiring (True from 30 days before expiry; its message says how to renew
                     the certificate), and EndpointsOutdated (present while an address in spec.endpoints leads
                     to no member). Reconciling is present while quota protection is not set up, and Stalled
-                    while a person must act.
+                    while you must act.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]

@@ -166,7 +166,7 @@ spec:
                     noSpace:
                       description: >-
                         The NOSPACE alarm is armed, so that etcd takes no writes. The run disarms it once
-                        there is room.
+                        it has freed enough.
                       type: boolean
                       default: true
                     quotaUsageAbove:
@@ -314,11 +314,11 @@ spec:
                   description: >-
                     Whether leadership is moved to another voter before the leader is defragmented. If it
                     moves, clients keep their leases, but a few ongoing writes may fail, and keys such as
-                    Events expire up to one TTL later. If unset, it moves if those keys have room. Without
-                    room, it stays if no lease is short. Otherwise the leader is skipped, unless its file
-                    cannot wait. Auto also leaves leadership for a defragmentation of up to 5 seconds, if
-                    no lease is short. Never always leaves it. Always in an EtcdDefrag moves it even without
-                    room, which can fill etcd. In a policy, Always is the same as unset.
+                    Events expire up to one TTL later. If unset, it moves if those keys fit the quota. If
+                    not, it stays if no lease is short. Otherwise the leader is skipped, unless its file cannot
+                    wait. Auto also leaves leadership for a defragmentation of up to 5 seconds, if no lease
+                    is short. Never always leaves it. Always in an EtcdDefrag moves it in any case, which
+                    can fill etcd. In a policy, Always is the same as unset.
                   type: string
                   enum: [Always, Auto, Never]
                 dryRun:
@@ -409,8 +409,8 @@ spec:
                   type: boolean
                 skippedLeader:
                   description: >-
-                    The leader that the last run has skipped, because a transfer of leadership had no room
-                    for expiring keys.
+                    The leader that the last run has skipped, because expiring keys would not have fit the
+                    quota.
                   type: object
                   properties:
                     memberID:

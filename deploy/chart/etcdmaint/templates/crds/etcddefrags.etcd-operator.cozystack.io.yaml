@@ -209,11 +209,11 @@ spec:
                   description: >-
                     Whether leadership is moved to another voter before the leader is defragmented. If it
                     moves, clients keep their leases, but a few ongoing writes may fail, and keys such as
-                    Events expire up to one TTL later. If unset, it moves if those keys have room. Without
-                    room, it stays if no lease is short. Otherwise the leader is skipped, unless its file
-                    cannot wait. Auto also leaves leadership for a defragmentation of up to 5 seconds, if
-                    no lease is short. Never always leaves it. Always in an EtcdDefrag moves it even without
-                    room, which can fill etcd. In a policy, Always is the same as unset.
+                    Events expire up to one TTL later. If unset, it moves if those keys fit the quota. If
+                    not, it stays if no lease is short. Otherwise the leader is skipped, unless its file cannot
+                    wait. Auto also leaves leadership for a defragmentation of up to 5 seconds, if no lease
+                    is short. Never always leaves it. Always in an EtcdDefrag moves it in any case, which
+                    can fill etcd. In a policy, Always is the same as unset.
                   type: string
                   enum: [Always, Auto, Never]
                 maxTurn:
@@ -356,7 +356,7 @@ spec:
                         format: int64
                       blockedSeconds:
                         description: >-
-                          For how long its defragmentation blocked it. It is a lower bound if the member's
+                          For how long its defragmentation stalled it. It is a lower bound if the member's
                           answer was lost, and absent if the time was not measured.
                         type: number
                       startedAt:

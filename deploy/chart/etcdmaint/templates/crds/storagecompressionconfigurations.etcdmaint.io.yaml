@@ -428,7 +428,7 @@ spec:
                       format: int64
                     reversible:
                       description: >-
-                        Whether etcd has room to store everything uncompressed; absent if nothing is compressed,
+                        Whether everything would fit into etcd uncompressed; absent if nothing is compressed,
                         or no quota is known.
                       type: boolean
                     savedBytes:
@@ -578,12 +578,12 @@ spec:
                   description: >-
                     Ready (Valid, Converged, Published unless gateways are used, and Migrated), Valid (an
                     API server would accept the policy), Published (the ConfigMap has it), Converged (all
-                    API servers have loaded it, or read through gateways that apply it), Fits (etcd has room
+                    API servers have loaded it, or read through gateways that apply it), Fits (etcd has space
                     for what it stores uncompressed), Migrated (stored objects follow it), Reversible (etcd
-                    has room to store everything uncompressed), SurvivesUpgrade (kubeadm-config has the compression
+                    has space to store everything uncompressed), SurvivesUpgrade (kubeadm-config has the compression
                     flags), Audited (the stored values have been counted) and Damaged (values cannot be read).
                     Readable is present while an API server may be unable to read compressed values, and Ready
-                    then repeats it. Stalled is present while a person must act.
+                    then repeats it. Stalled is present while you must act.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
