@@ -92,6 +92,7 @@ nav:
       - benchmarks.md
       - benchmarks/compression.md
   - For contributors:
+      - contributors/terms.md
       - contributors/run.md
       - contributors/protection.md
       - contributors/release.md
