@@ -59,6 +59,7 @@ def test_reused_values_gain_what_is_new_and_nothing_that_was_removed(release, tm
         "secretNamespaces": ["kube-system"],
         "grafanaDashboard": {"labels": {"grafana_dashboard": "1"}},
     }
+    assert not any(filled["brake"][name] for name in ("enabled", "updates", "runawayWriters"))
 
 
 def test_added_values_lists_every_value_that_the_first_chart_lacked():
