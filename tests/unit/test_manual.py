@@ -31,9 +31,13 @@ def links(page: Path) -> Iterator[tuple[Path, str]]:
 
 
 def anchors(page: Path) -> set[str]:
-    """The anchors that GitHub gives to the headings."""
-    headings = re.findall(r"^#+ (.*)", BLOCK.sub("", page.read_text()), re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings}
+    """The anchors that GitHub gives to the headings, and those that a renamed heading has kept."""
+    text = BLOCK.sub("", page.read_text())
+    headings = re.findall(r"^#+ (.*)", text, re.MULTILINE)
+    kept = set(re.findall(r'<a id="([\w-]+)">', text))
+    return kept | {
+        re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings
+    }
 
 
 def command_lines(page: Path) -> Iterator[str]:
