@@ -18,7 +18,7 @@ theme:
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
       toggle: {icon: lucide/moon, name: As the system}
-extra_css: [stylesheets/tables.css]
+extra_css: [stylesheets/code.css, stylesheets/tables.css]
 validation:
   invalid_links: true
   invalid_link_anchors: true
@@ -54,6 +54,7 @@ nav:
       - runbooks/Operator.md
       - runbooks/Compression.md
   - Install and connect:
+      - how-to/try-on-a-test-cluster.md
       - how-to/install.md
       - how-to/connect.md
       - how-to/etcd-in-pods.md

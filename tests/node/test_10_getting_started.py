@@ -1,4 +1,4 @@
-"""docs/getting-started.md: install, connect, defragment."""
+"""docs/getting-started.md and its exercise: install, connect, defragment."""
 
 import base64
 from datetime import timedelta

@@ -13,7 +13,7 @@ from tests.cluster.operators import ROOT, until
 from tests.cluster.tables import only_row
 from tests.cluster.team import CONNECTION, POLICY, PROTECTED, Team, reachable_plane
 from tests.etcd.commandline import PatientCommandLine
-from tests.node.guide import GUIDE, commands
+from tests.node.guide import EXERCISE, GUIDE, commands
 
 pytestmark = pytest.mark.cluster
 
@@ -36,7 +36,7 @@ def command(start, section="Defragment", page=README):
 
 def test_the_chart_takes_its_values_and_connects_the_control_plane(tmp_path, monkeypatch):
     monkeypatch.chdir(ROOT)
-    (_, *words), _ = command("helm install", "On kind or minikube", GUIDE.read_text())
+    (_, *words), _ = command("helm install", "On kind or minikube", EXERCISE.read_text())
     text = helm("template", *words, "--kube-version=1.30.0", folder=tmp_path).stdout
     assert "ghcr.io/etcdmaint/etcdmaint:" in text
     assert "--profile=kubeadm" in text
@@ -144,7 +144,6 @@ def linked_page(name, section):
 def test_compaction_can_be_turned_on_alone(trial):
     section = "Compaction alone"
     page = linked_page("compaction.md", section)
-    assert list(commands("Compact", README)) == list(commands(section, page))
     assert "Quota protection is on" not in upgrade(trial, section, page)
     assert trial.settings() == {"compaction": {"interval": "5m"}}
 

@@ -439,7 +439,7 @@ def test_a_run_for_a_cluster_that_is_not_there_waits_a_moment_and_fails(
     connect(plane, namespace, etcd)
     until(lambda: phase_of(plane, namespace, "early") == "Complete", "complete")
     # The guide's command must end for a run that fails too.
-    guide = (ROOT / "docs/getting-started.md").read_text()
+    guide = (ROOT / "docs/how-to/try-on-a-test-cluster.md").read_text()
     (ended,) = re.findall(r"kubectl wait .* (--for=\S+) .* edf/first", guide)
     plane.kubectl("wait", "-n", namespace, *shlex.split(ended), "--timeout=60s", "edf/never")
     assert phase_of(plane, namespace, "never") == "Failed"
