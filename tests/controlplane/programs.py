@@ -28,8 +28,8 @@ _RELEASES = {
     "1.33": ("1.33.4", ""),
     "1.34": ("1.34.3", "kubernetes134"),
     "1.37": ("1.37.2", "kubernetes"),
-    # The first release that compresses. Its storage library, k8s.io/apiserver, is the final v0.38.0.
-    "1.38": ("1.38.0-rc.0", "kubernetes138"),
+    # The first release that compresses.
+    "1.38": ("1.38.0", "kubernetes138"),
 }
 # What a name without a release means.
 DEFAULTS = {

@@ -19,7 +19,7 @@ replace (
 	k8s.io/cri-api => k8s.io/cri-api v0.38.0
 	k8s.io/cri-client => k8s.io/cri-client v0.38.0
 	k8s.io/cri-streaming => k8s.io/cri-streaming v0.38.0
-	k8s.io/csi-translation-lib => k8s.io/csi-translation-lib v0.38.0-rc.0
+	k8s.io/csi-translation-lib => k8s.io/csi-translation-lib v0.38.0
 	k8s.io/dynamic-resource-allocation => k8s.io/dynamic-resource-allocation v0.38.0
 	k8s.io/endpointslice => k8s.io/endpointslice v0.38.0
 	k8s.io/externaljwt => k8s.io/externaljwt v0.38.0
@@ -48,7 +48,7 @@ tool (
 require (
 	k8s.io/apimachinery v0.38.0
 	k8s.io/apiserver v0.38.0
-	k8s.io/kubernetes v1.38.0-rc.0
+	k8s.io/kubernetes v1.38.0
 )
 
 require (
