@@ -1,6 +1,6 @@
 """Pushes images with crane, which knows Docker's configuration, credential helpers and registries' tokens.
 
-A crane on the PATH is used; otherwise the pinned one is fetched or built. Standard library only.
+A crane on the PATH is used; otherwise the pinned one is built. Standard library only.
 """
 
 import json

@@ -189,14 +189,13 @@ PROGRAMS: dict[str, Program] = {
         # `make deploy` and `make publish` push with it.
         Program(
             "crane",
-            "0.21.6",
+            "0.22.1",
             "crane",
             "github.com/google/go-containerregistry/cmd/crane",
             ("version",),
             30,
-            "-X github.com/google/go-containerregistry/cmd/crane/cmd.Version=0.21.6",
+            "-X github.com/google/go-containerregistry/cmd/crane/cmd.Version=0.22.1",
             from_path=True,
-            prebuilt=CONDA_FORGE["crane", "0.21.6"],
         ),
         Program(
             "promtool",
