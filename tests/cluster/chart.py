@@ -17,7 +17,7 @@ from tests.controlplane.processes import go_environment
 ROOT = Path(__file__).parents[2]
 CHART = ROOT / "deploy" / "chart" / "etcdmaint"
 VALUES = sorted((CHART / "ci").glob("*-values.yaml"))
-# A helm that was built without its makefile believes in Kubernetes 1.20.
+# Otherwise each release of helm renders for another release of Kubernetes.
 _KUBE_VERSION = "--kube-version=1.37.2"
 
 Manifest = dict[str, Any]

@@ -14,6 +14,11 @@ from .debian import Package
 MODULES = Path(__file__).parent / "go"
 
 _KUBERNETES_STAMP = "k8s.io/component-base/version"
+# Helm 3's makefile sets the release of its client-go. Without that, `helm template` assumes Kubernetes 1.20.
+_HELM_3_STAMP = " ".join(
+    f"-X helm.sh/helm/v3/pkg/{package}.k8sVersionMinor=37"
+    for package in ("chartutil", "lint/rules")
+)
 # Debian 12, amd64.
 _PROMETHEUS = Package(
     "prometheus",
@@ -39,7 +44,7 @@ DEFAULTS = {
     "kubeadm": "kubeadm-1.34",
     "helm": "helm-3",
 }
-# What `make test` provides. Only etcd and etcdctl are built, where conda-forge's packages can be had.
+# What `make test` provides. Only etcd, etcdctl and Helm are built, where conda-forge's packages can be had.
 CORE = (
     "etcd",
     "etcdctl",
@@ -118,7 +123,7 @@ def _kubernetes(
     )
 
 
-def _helm(version: str, module: str) -> Program:
+def _helm(version: str, module: str, ldflags: str = "") -> Program:
     major = version.partition(".")[0]
     source = f"helm.sh/helm/v{major}"
     return Program(
@@ -128,8 +133,7 @@ def _helm(version: str, module: str) -> Program:
         f"{source}/cmd/helm",
         ("version",),
         120,
-        f"-X {source}/internal/version.version=v{version}",
-        prebuilt=CONDA_FORGE["helm", version],
+        f"-X {source}/internal/version.version=v{version} {ldflags}".rstrip(),
         executable="helm",
     )
 
@@ -175,8 +179,8 @@ PROGRAMS: dict[str, Program] = {
             for release in ("1.30", "1.31", "1.32", "1.33")
             for command in ("kube-apiserver", "kube-controller-manager")
         ),
-        _helm("3.19.0", "helm"),
-        _helm("4.2.0", "helm4"),
+        _helm("3.22.2", "helm", _HELM_3_STAMP),
+        _helm("4.3.3", "helm4"),
         Program(
             "actionlint",
             "1.7.12",
