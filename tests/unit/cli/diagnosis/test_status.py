@@ -396,7 +396,9 @@ FULL_MEMBER = {"db_size": 1000, "errors": ("memberID:1 alarm:NOSPACE ",)}
 def test_a_full_etcd_comes_before_the_silent_member(capsys, monkeypatch):
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
     report({1: said(1, **FULL_MEMBER), 2: HANGING}).print_for_people(wide=False)
-    assert capsys.readouterr().out.startswith("etcd is full")
+    out = capsys.readouterr().out
+    assert out.startswith("etcd is full")
+    assert "`etcdmaint rescue` helps unless live data fills it." in out
 
 
 @pytest.mark.parametrize("state", [{}, FULL_MEMBER], ids=["with room", "full"])
