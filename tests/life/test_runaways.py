@@ -1,5 +1,7 @@
 """A client that rewrites objects is refused alone, late, and for as long as the hosts need it."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcdmaint.api.custom_resources.brake import BrakeScope
@@ -177,6 +179,19 @@ def test_the_status_says_why_a_writer_has_no_brake(writer, why):
         assert stage.status["state"] == "ProtectionSuspended"
 
     play(story, **TIGHT)
+
+
+@pytest.mark.parametrize("automatic", [True, False])
+def test_a_brake_on_another_writer_does_not_hide_the_suspension(automatic):
+    async def story(stage):
+        other = BrakeScope("jobs.batch", "ci")
+        brake = replace(automatic_brake(other, stage.api.now(), 600), automatic=automatic)
+        stage.api.serve("POST", BRAKES, brake.to_wire())
+        stage.start_writer(Writer(32, "kubelet", "pods"))
+        assert await stage.until(lambda: stage.etcd.alarms, 100)
+        assert stage.status["state"] == "ProtectionSuspended"
+
+    play(story, runaway_writers=automatic, **TIGHT)
 
 
 def test_a_burst_that_has_ended_gets_no_bystander_braked():

@@ -20,7 +20,7 @@ from functools import partial
 from typing import Final
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.custom_resources.brake import BrakeOperation
+from etcdmaint.api.custom_resources.brake import Brake, BrakeOperation
 from etcdmaint.api.custom_resources.protection import BrakeState
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
@@ -190,16 +190,21 @@ class RunawayTask(EtcdTask):
                 log.warning(news, extra={"object": str(self.ref)})
 
     @property
-    def is_braked(self) -> bool:
-        """Whether a brake on updates is in force."""
-        return bool(self._brakes.in_force)
+    def brakes(self) -> list[Brake]:
+        """The brakes on updates that are in force."""
+        return self._brakes.in_force
+
+    @property
+    def cannot_brake(self) -> bool:
+        """Whether a writer needs a brake, and gets none."""
+        return bool(self._obstacle)
 
     def added_to(self, protected: Condition | None) -> Condition | None:
         """Return the condition Protected with the brakes on updates, and with why there is none."""
         # A flood of new objects explains itself.
-        if protected is None or (protected.reason == FLOOD_REASON and not self.is_braked):
+        if protected is None or (protected.reason == FLOOD_REASON and not self.brakes):
             return protected
-        reason = "Braked" if protected.status and self.is_braked else protected.reason
+        reason = "Braked" if protected.status and self.brakes else protected.reason
         return replace(
             protected, reason=reason, message=" ".join((*self._sentences(), protected.message))
         )

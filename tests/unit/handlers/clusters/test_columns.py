@@ -142,6 +142,14 @@ def test_the_status_is_the_worst_state_in_a_word_that_the_manual_explains(word):
     assert f"`{word}`" in (Path(__file__).parents[4] / "docs/runbooks/README.md").read_text()
 
 
+@pytest.mark.parametrize(("busy", "word"), [([1], "Defragmenting"), ([], "Unreachable")])
+def test_the_only_member_is_not_called_unreachable_while_it_defragments(busy, word):
+    timeout = RPCTimeout("no answer")
+    alone = ClusterStatus(members=MEMBERS[:1], statuses={1: timeout})
+    seen = measured(9, alone, quota_bytes=None, defragmenting=busy, probe_error=timeout)
+    assert status_if_worth_writing(PROTECTED, seen, NOW, force=False)["state"] == word
+
+
 @pytest.mark.parametrize("is_pruned", [False, True])
 def test_a_pause_that_changes_no_condition_is_written_once_unless_the_state_is_pruned(is_pruned):
     stored = status_if_worth_writing(TRIAL, WELL, NOW, force=False)
