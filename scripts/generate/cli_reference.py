@@ -97,6 +97,7 @@ is no success: `Queued` while another client holds the lock, `MemberUnreachable`
 `rescue`, with `--yes` or `--dry-run`: `exitCode`, `reason`, `message`, `advice`, `compactedRevision`,
 `runs[]` as above, `largestResources[]` as `storage scan` has them in `resources[]`.
 If `largestResourcesEstimated` is true, they come from a sample, and their `writes` are null.
+Go by the outer `exitCode`. A run that has left NOSPACE armed has 4, also if the rescue then succeeds.
 A dry run that finds something to do has the reason `DryRun`, and adds `plan[]` and `warnings[]`.
 
 Sizes are bytes, IDs are hexadecimal as etcdctl prints them but always of 16 digits, and what is not
