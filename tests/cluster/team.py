@@ -99,8 +99,11 @@ class Team:
         (job,) = self.plane.api.request("GET", "/apis/batch/v1/jobs")["items"]
         return job
 
-    def run_job(self, manifests):
+    def read(self, manifests):
         self.manifests = list(filter(None, yaml.load_all(manifests, yaml.CSafeLoader)))
+
+    def run_job(self, manifests):
+        self.read(manifests)
         job = self.job()
         assert job["metadata"]["uid"] not in self._ran, "the Job would not run again"
         self._ran.add(job["metadata"]["uid"])

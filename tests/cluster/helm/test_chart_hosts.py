@@ -49,6 +49,7 @@ def test_an_upgrade_measures_the_cron_job_follows_and_turning_it_off_ends_protec
     team.plane.kubectl("annotate", "-n", "kube-system", "secret/kube-etcd-ca", f"{ANNOTATION}-")
     team.helm("upgrade", "x", str(CHART), "--reuse-values")
     # The new operator can start before the new Job does.
+    team.read(team.helm("get", "manifest", "x"))
     with team.operator():
         wait_shown("False", "unknown")
         said = team.run_job(team.helm("get", "manifest", "x"))
