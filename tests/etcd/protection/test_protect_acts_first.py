@@ -20,17 +20,17 @@ def filled(factory, key_of, size, **options):
     return cluster, cluster.members[0]
 
 
-def test_live_data_costs_the_history_once_and_no_defragmentation(etcd_cluster_factory):
+def test_live_data_costs_no_history_and_no_defragmentation(etcd_cluster_factory):
     cluster, member = filled(
         etcd_cluster_factory, lambda batch, n: key((b"kept", b"flood")[n % 2], batch, n), 6000
     )
+    before = compacted_to(member)
     with protect(cluster) as first:
-        wait_said(first, "History was dropped up to revision")
-    assert "Not rescued: live data needs about" in first.log_text()
-    once = compacted_to(member)
+        wait_said(first, "Not rescued: live data needs about")
+    assert "History was dropped" not in first.log_text()
     with protect(cluster) as restarted:
         wait_said(restarted, "Not rescued: live data needs about")
-        assert (member.defrag_count(), compacted_to(member)) == (0, once)
+        assert (member.defrag_count(), compacted_to(member)) == (0, before)
         cluster.etcdctl("del", "--prefix", "/registry/flood.")
         wait_said(restarted, "Rescued:")
     assert member.defrag_count() == 1
