@@ -97,6 +97,7 @@ def run_kubectl(plane, section, page=README):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.platform
 def test_compression_can_be_pasted_during_the_trial_and_the_guide_then_ends_it(
     tmp_path, capsys, monkeypatch
 ):
@@ -141,6 +142,7 @@ def linked_page(name, section):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.platform
 def test_compaction_can_be_turned_on_alone(trial):
     section = "Compaction alone"
     page = linked_page("compaction.md", section)
@@ -162,6 +164,7 @@ def test_compaction_can_be_turned_on_alone(trial):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.platform
 def test_nightly_defragmentation_can_be_turned_on_alone(trial):
     section = "Nightly defragmentation alone"
     page = linked_page("defragmentation.md", section)
@@ -180,6 +183,7 @@ def test_nightly_defragmentation_can_be_turned_on_alone(trial):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.platform
 def test_each_part_alone_can_be_pasted_after_the_other(trial):
     """Helm keeps the earlier values, which have turned that part off."""
     compaction = "Compaction alone"

@@ -158,6 +158,7 @@ def there_and_back(user, spec):
 
 
 @pytest.mark.parametrize("migration", [True, *soak(False)])
+@pytest.mark.platform
 def test_on_1_34_the_status_leads_through_a_gateway(
     etcd_cluster_factory, tmp_path, etcdmaint, migration
 ):
@@ -167,6 +168,7 @@ def test_on_1_34_the_status_leads_through_a_gateway(
     assert back == ["etcdmaint gateway disable configmaps"]
 
 
+@pytest.mark.platform
 def test_behind_a_working_gateway_the_status_asks_for_one_rewrite_of_each_resource(
     etcd_cluster_factory, tmp_path, etcdmaint
 ):

@@ -72,6 +72,7 @@ def test_a_rollback_undoes_the_job_of_a_failed_upgrade(team, program, chart):
 
 
 @pytest.mark.parametrize("program", ["helm", "helm-4"])
+@pytest.mark.platform
 def test_a_retry_replaces_the_job_that_has_refused_its_values(team, program):
     pods = "/api/v1/namespaces/kube-system/pods"
     team.program = program
@@ -125,6 +126,7 @@ def test_rendered_values_apply_only_with_their_deployment(team):
     assert (team.run(first).code, team.settings()) == (0, PROTECTED)
 
 
+@pytest.mark.platform
 def test_roles_of_the_users_own_need_no_new_right(team):
     team.sync(mode("protect"), chart=LAST_RELEASE)
     only = ("--set=rbac.create=false", "--show-only=templates/connect.yaml")
@@ -191,6 +193,7 @@ spec: {policyName: house, validationActions: [Deny]}
 """
 
 
+@pytest.mark.platform
 def test_the_hook_passes_a_policy_that_a_post_renderer_satisfies(team):
     """Helm 3 gives a post-renderer no hooks: https://github.com/helm/helm/issues/7891."""
     edits = r's|image: "|&mirror.example/|; s|^\( *\)app.kubernetes.io/instance: .*|&\n\1team: a|'

@@ -191,6 +191,7 @@ def test_an_uninstall_keeps_the_secrets_for_another_release(team):
     assert secrets(team) == BOTH
 
 
+@pytest.mark.platform
 def test_a_policy_that_guards_a_secret_does_not_fail_the_uninstall(team):
     """A failed hook would keep the release `uninstalling`, with its operator stopped."""
     team.sync(PROFILE, "--set=crds.keep=false")

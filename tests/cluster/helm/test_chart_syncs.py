@@ -78,6 +78,7 @@ def test_without_pruning_a_sync_reverts_and_restores_and_keeps_the_pause(team):
 
 
 @pytest.mark.parametrize("program", ["helm", "helm-4"])
+@pytest.mark.platform
 def test_only_a_job_that_has_failed_gets_a_new_name(team, program):
     """The test writes the Job's status in place of the Job controller."""
     team.program = program
@@ -98,6 +99,7 @@ def test_only_a_job_that_has_failed_gets_a_new_name(team, program):
         names.append(name)
 
 
+@pytest.mark.platform
 def test_a_patch_outlasts_another_memory_limit_and_its_rollback(team):
     team.sync(PROTECT)
     patch = {"spec": {"quotaProtection": {"rescue": False}}}
@@ -111,6 +113,7 @@ def test_a_patch_outlasts_another_memory_limit_and_its_rollback(team):
     assert not warnings(team, "ValuesRefused")
 
 
+@pytest.mark.platform
 def test_the_reason_of_a_refusal_outlasts_a_rollback(team):
     with pytest.raises(AssertionError, match="no setting is changed"):
         team.sync(PROTECT, BAD_SCHEDULE)
@@ -124,6 +127,7 @@ def test_the_reason_of_a_refusal_outlasts_a_rollback(team):
     assert first in team.plane.kubectl("describe", "ec", "-n", "kube-system").stdout
 
 
+@pytest.mark.platform
 def test_without_the_right_to_an_event_a_refusal_is_the_same(team):
     team.sync(PROTECT, chart=ROOT / "tests/compat/charts/b230bc8f.tgz")
     values = '--values={"defragPolicy": {"schedule": {"cron": "0 25 * * *"}}}'

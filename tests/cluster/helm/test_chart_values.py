@@ -68,9 +68,8 @@ def check_that_it_only_observes(team):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize(
-    "team", [Team, pytest.param(RenderingTeam, marks=pytest.mark.platform)], indirect=True
-)
+@pytest.mark.parametrize("team", [Team, RenderingTeam], indirect=True)
+@pytest.mark.platform
 def test_trial_on_another_schedule_rollback_off_and_uninstall(team):
     """The running operator must see etcd fill, so the test writes until etcd refuses."""
 
@@ -142,6 +141,7 @@ def test_an_upgrade_that_reuses_the_values_of_the_last_release_changes_no_settin
     assert team.specs() == before
 
 
+@pytest.mark.platform
 def test_values_get_a_new_job_beside_the_one_that_a_failed_upgrade_has_left(team):
     def jobs():
         return set(

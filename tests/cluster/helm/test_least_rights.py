@@ -113,6 +113,7 @@ def ask_for_what_is_not_granted(team):
     wait_said(team, other, "Reachable", "False", "secretNamespaces")
 
 
+@pytest.mark.platform
 def test_the_guide_needs_no_other_right_and_a_missing_one_is_named(tmp_path, capsys, monkeypatch):
     with reachable_plane(tmp_path, quota=32 * MIB, gateway=True) as plane:
         team = Team(plane, tmp_path, PatientCommandLine(capsys, monkeypatch))

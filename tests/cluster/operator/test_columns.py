@@ -26,6 +26,7 @@ def listed(plane, namespace, *words):
     return only_row(plane.kubectl("get", f"--namespace={namespace}", *words).stdout)
 
 
+@pytest.mark.platform
 def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
     plane, namespace, start_operator, etcd_cluster_factory
 ):
@@ -81,6 +82,7 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
     assert (row["STATUS"], row["PROTECTED"]) == ("Paused", "False")
 
 
+@pytest.mark.platform
 def test_a_dry_run_is_listed_with_what_the_real_run_then_reclaims(
     plane, namespace, start_operator, etcd_cluster_factory
 ):
