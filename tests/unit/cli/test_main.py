@@ -335,16 +335,15 @@ def test_kubectls_plugin_calls_itself_as_people_typed_it(
 # The lazy group.
 
 
-def test_a_missing_package_is_named_where_a_command_begins_to_need_it_later(
-    monkeypatch: pytest.MonkeyPatch, etcdmaint: CommandLine
-) -> None:
-    """`operator` and `storage verify-downgrade` import their frameworks when they run."""
-    monkeypatch.setitem(sys.modules, "kopf", None)
-    monkeypatch.delitem(sys.modules, "etcdmaint.operator", raising=False)
-    said = etcdmaint("operator")
-    assert said.code == 1
-    assert "kopf" in one_sentence(said)
-    assert "in a checkout by `pip install .`" in one_sentence(said)
+def test_a_missing_package_is_named_where_a_command_begins_to_need_it_later() -> None:
+    """`operator` imports its framework when it runs. A lazy import happens once, so it needs a new process."""
+    code = "import sys; sys.modules['kopf'] = None; from etcdmaint.cli.start import main; main()"
+    command = [sys.executable, "-c", code, "operator"]
+    said = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert said.returncode == 1
+    (sentence,) = said.stderr.splitlines()
+    assert "kopf" in sentence
+    assert "in a checkout by `pip install .`" in sentence
 
 
 def test_a_ctrl_c_while_the_program_is_being_loaded_ends_it_without_a_traceback() -> None:
