@@ -142,7 +142,7 @@ def test_a_flood_is_braked_with_no_person_acting_and_the_runbook_makes_etcd_smal
         print(said)
         assert f"New {REPORTS} in namespace scanner, written by scanner, are filling etcd" in said
         assert re.search(
-            rf"^auto-\S+ +{REPORTS} +scanner .* scanner .* InForce$", said, re.MULTILINE
+            rf"^auto-\S+ +{REPORTS} +Create +scanner .* scanner .* InForce$", said, re.MULTILINE
         ), said
         steps = ("2. Brake it", "4. Delete the objects")
         said = "".join(node.follow(step, FILLED_IN) for step in steps)
