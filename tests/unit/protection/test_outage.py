@@ -74,6 +74,19 @@ def test_after_a_pause_within_the_same_outage_it_still_has_given_up_and_says_why
     timeless(main())
 
 
+def test_an_outage_that_takes_over_the_back_off_says_why_the_rescue_has_given_up(scene):
+    """It does so while a member is cut off."""
+    standby = scene.protector._standby
+
+    async def main():
+        await give_up(scene)
+        standby.backoff_for_new_outage = lambda: standby._backoff
+        await end_outage_while_paused(scene)
+        return await fill(scene)
+
+    assert timeless(main()) == "NoDiskSpace"
+
+
 async def read_late(scene):
     with pytest.MonkeyPatch.context() as link:
         link.setattr(PretendedClient, "range", AsyncMock(side_effect=RPCTimeout("no answer")))

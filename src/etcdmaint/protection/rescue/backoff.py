@@ -3,6 +3,8 @@
 import math
 from dataclasses import dataclass
 
+from etcdmaint.protection.phases import GivenUp
+
 LONGEST_BACKOFF_SECONDS = 900.0
 
 
@@ -14,6 +16,8 @@ class Backoff:
     ends_at: float = -math.inf
     has_given_up: bool = False
     """Whether an attempt has shown that another would harm a member. None is then made, whatever the time."""
+    why_given_up: GivenUp | None = None
+    """What is reported of that. None if the attempt was interrupted, or has ended the outage all the same."""
 
     def start(self, now: float, *, counts_as_failure: bool) -> None:
         """Pause for 4 s, doubled for each failure, up to 15 minutes."""
