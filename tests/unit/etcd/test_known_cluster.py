@@ -279,6 +279,18 @@ async def test_an_etcd_with_default_flags_is_refused_only_if_it_lacks_the_known_
             await cluster.client(107).put(b"key", b"")
 
 
+@pytest.mark.parametrize("earlier_key", [None, "/tenant/namespaces/kube-system"])
+async def test_a_standby_learns_the_key_of_a_uid_that_it_already_knows(scene, earlier_key):
+    """The status of 0.14.0 has no such key, and a standby never reads kube-system for itself."""
+    await scene.measure(Etcd(7, **DEFAULTS, **OURS))
+    stored = scene.obj["status"]["fingerprint"]
+    scene.obj["status"]["fingerprint"] = stored | {"uidKey": earlier_key}
+    scene.restart()
+    await (await scene.connect()).close()
+    scene.obj["status"]["fingerprint"] = stored
+    assert await scene.measure(Etcd(7, **DEFAULTS, **THEIRS))
+
+
 async def test_an_etcd_with_its_own_peer_url_may_get_another_kube_system(scene):
     await scene.measure(Etcd(7, **OURS))
     assert await scene.measure(Etcd(7, **THEIRS)) is None
