@@ -56,11 +56,20 @@ def test_a_remembered_size_is_not_shown_as_the_present_one():
             {
                 "protected": Condition(True, "Braked", "An EtcdBrake denies new jobs."),
                 "compacting": Condition(False, "CompactionStalled", "It has stalled."),
+                "is_braked": True,
             },
             (
                 "Protected=True (Braked): An EtcdBrake denies new jobs. "
                 "Also Compacting=False (CompactionStalled)."
             ),
+        ),
+        (
+            {},
+            {
+                "protected": Condition(True, "Braked", "A person's EtcdBrake denies new jobs."),
+                "compacting": Condition(False, "CompactionStalled", "It has stalled."),
+            },
+            "Compacting=False (CompactionStalled): It has stalled.",
         ),
         (
             {},
