@@ -9,7 +9,7 @@ from scripts.demo.story import DemoFailed, expect, say, step
 from tests.cluster.flooding import BRAKES
 from tests.controlplane.kubeapi import ApiError
 
-# The operator stops a writer that needs 30 seconds or more to fill etcd. This one needs about 55 writes.
+# About 55 writes fill etcd. That must take 30 seconds, or the brake can be late: see docs/concepts/brakes.md.
 _PAUSE_SECONDS = 0.55
 _SETTINGS = "settings"
 
