@@ -69,7 +69,12 @@ def test_a_remembered_size_is_not_shown_as_the_present_one():
                 "protected": Condition(True, "Braked", "A person's EtcdBrake denies new jobs."),
                 "compacting": Condition(False, "CompactionStalled", "It has stalled."),
             },
-            "Compacting=False (CompactionStalled): It has stalled.",
+            "Compacting=False (CompactionStalled): It has stalled. Also Protected=True (Braked).",
+        ),
+        (
+            {},
+            {"protected": Condition(True, "Braked", "A second writer cannot be braked.")},
+            "Protected=True (Braked): A second writer cannot be braked.",
         ),
         (
             {},
