@@ -59,7 +59,7 @@ def installed(prepared: Node) -> Node:
     """The node with the chart, as the guide installs it: with `make deploy`, from a registry."""
     said = prepared.follow("Install")
     assert "kube-system/kube-etcd is Reachable, but NOT protected" in said
-    assert "cannot be installed while etcd is full" in said
+    assert "cannot be turned on while etcd is full" in said
     # Gateways take it under its default name. Imported earlier, no layer would have been pulled.
     prepared.load_image(image.archive())
     return prepared
