@@ -34,12 +34,7 @@ pytestmark = pytest.mark.cluster
 
 WITH_CBOR = "kube-apiserver-1.38"
 PROGRAMS = "kube-apiserver-1.34", "kube-apiserver-1.30", WITH_CBOR
-CASES = [
-    (program, name)
-    for program in PROGRAMS
-    for name, shape in SHAPES.items()
-    if not (shape.needs_controllers and program == WITH_CBOR)
-]
+WITHOUT_CONTROLLERS = [name for name, shape in SHAPES.items() if not shape.needs_controllers]
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 # So many revisions are sampled together, and judged in a small sample.
 FEW = 12
@@ -138,11 +133,12 @@ def run(request, tmp_path_factory):
     ):
         define_prices(plane)
         connection = plane.api.connection()
+        names = WITHOUT_CONTROLLERS if program == WITH_CBOR else SHAPES
         with (
             contextlib.closing(connection[0]),
             mutating_webhook(plane, Clients(plane, connection, "probe")),
         ):
-            written = write(plane, connection, [name for each, name in CASES if each == program])
+            written = write(plane, connection, list(names))
         # A slow machine must not shorten the sample.
         with mock.patch("etcdmaint.storage.writes.update_reader._SECONDS", math.inf):
             judged = asyncio.run(judge(plane, *written))
@@ -154,8 +150,7 @@ def braked(writes):
     return writer.manager if writer and not SPARED_MANAGERS.fullmatch(writer.manager) else None
 
 
-@pytest.mark.parametrize(("run", "name"), CASES, indirect=["run"], scope="module")
-def test_only_the_true_writer_is_named_and_only_a_loop_is_braked(run, name):
+def check_shape(run, name):
     (writes, truth), expected = run.shapes[name], SHAPES[name].braked
     assert len(truth) >= UPDATES - 1
     wrong = [
@@ -168,6 +163,19 @@ def test_only_the_true_writer_is_named_and_only_a_loop_is_braked(run, name):
     assert braked(writes) in expected
     in_small_samples = {braked(writes[first : first + FEW]) for first in range(len(writes) - FEW)}
     assert in_small_samples <= {*expected, None}
+
+
+# With both in one mark, pytest would order the cases by shape, and start new servers for each.
+@pytest.mark.parametrize("name", WITHOUT_CONTROLLERS)
+@pytest.mark.parametrize("run", PROGRAMS, indirect=True, scope="module")
+def test_only_the_true_writer_is_named_and_only_a_loop_is_braked(run, name):
+    check_shape(run, name)
+
+
+@pytest.mark.parametrize("name", [name for name in SHAPES if name not in WITHOUT_CONTROLLERS])
+@pytest.mark.parametrize("run", PROGRAMS[:2], indirect=True, scope="module")
+def test_that_holds_beside_the_answers_of_the_controller_manager(run, name):
+    check_shape(run, name)
 
 
 @pytest.mark.parametrize("run", [WITH_CBOR], indirect=True, scope="module")
