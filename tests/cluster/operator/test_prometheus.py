@@ -232,6 +232,8 @@ def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
         for title in (*ANNOTATIONS, "Who fills it", "What the operator did"):
             assert prometheus.shown(title) == {}, title
 
+        reclaimed = {"expr": "etcdmaint_member_db_reclaimed_bytes_total == 0"}
+        until(lambda: prometheus.answer(reclaimed), "the counter is scraped before it rises")
         prometheus.server.pause()
         began = time.time()
         for _ in range(round((0.7 - scene.in_use()) * scene.quota / 205_000)):
